@@ -228,21 +228,23 @@ func (b *Baseline) Judge(now []Instance, s Stage) (all Verdict) {
 			}
 		}
 
-		needsSuccessor := !registered || verdict.Err() != nil
 		next := slices.IndexFunc(added, func(i Instance) bool { return i.Service == noted.Service })
-		switch {
-		case needsSuccessor && next >= 0:
+		successorAvailable := next >= 0
+		if !registered && !successorAvailable {
+			// The instance is gone, so it has no checks that could count for Down.
+			all.add(verdict)
+			continue
+		}
+
+		needsSuccessor := !registered || verdict.Err() != nil
+		if needsSuccessor && successorAvailable {
 			successor := added[next]
-			verdict = b.judge(noted, successor, s)
-			all.Replaced = append(all.Replaced, noted.ID)
 			added = slices.Delete(added, next, next+1)
+			all.Replaced = append(all.Replaced, noted.ID)
+			verdict = b.judge(noted, successor, s)
 			if someNotWithheld && noted.retired(successor, verdict) {
 				continue
 			}
-		case !registered:
-			// The instance is gone without a successor. That counts for the verdict, but not for Down.
-			all.add(verdict)
-			continue
 		}
 		record(noted.Service, verdict)
 	}
@@ -253,19 +255,24 @@ func (b *Baseline) Judge(now []Instance, s Stage) (all Verdict) {
 		record(i.Service, b.judge(b.sibling(i), i, s))
 	}
 
-	for _, v := range ofServices {
-		all.add(v)
-	}
-	all.add(ofNode)
-
-	// The host is down if checks that were critical before the change still keep all its instances
-	// out of traffic: either a check of the node, or a check of each instance.
-	all.Down = ofNode.Critical()
-	allCritical := !slices.ContainsFunc(ofServices, func(v Verdict) bool { return v.Critical() == nil })
-	if allCritical {
-		all.Down = all.Critical()
-	}
+	all.addHost(ofServices, ofNode)
 	return all
+}
+
+// addHost adds the verdicts of a host's service instances and of its node checks, and sets Down.
+// The host is down if checks that were critical before the change still keep all its instances
+// out of traffic: either a check of the node, or a check of each instance.
+func (v *Verdict) addHost(ofServices []Verdict, ofNode Verdict) {
+	for _, instance := range ofServices {
+		v.add(instance)
+	}
+	v.add(ofNode)
+
+	v.Down = ofNode.Critical()
+	allCritical := !slices.ContainsFunc(ofServices, func(instance Verdict) bool { return instance.Critical() == nil })
+	if allCritical {
+		v.Down = v.Critical()
+	}
 }
 
 // retired reports whether an instance does not pass, and an operator has taken it out of traffic

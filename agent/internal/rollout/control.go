@@ -67,28 +67,33 @@ func (m *Manager) whyDriverLost(r decide.Rollout, snap *view.Snapshot) string {
 func (m *Manager) status(r decide.Rollout, snap *view.Snapshot) api.Rollout {
 	lost := m.whyDriverLost(r, snap)
 	s := r.Status(members(r, snap), lost)
+	s.Revision = revisionOf(s)
 
-	// The hash omits fields that earlier versions lack, so that an upgrade changes no revision.
-	hashed := s
-	// Version 0.3.0 lacks these, which never change.
-	hashed.StartedOn = ""
-	hashed.StartedBy = ""
-	hashed.Services = nil
-	// Version 0.5.0 lacks these, which change together with Reason or Warnings.
-	hashed.Code = ""
-	hashed.Blamed = ""
-	hashed.Untested = false
-	// Version 0.6.0 lacks this.
-	hashed.Repaired = nil
-	sum := fnv.New64a()
-	_ = json.NewEncoder(sum).Encode(hashed) // a hash accepts all writes
-	s.Revision = strconv.FormatUint(sum.Sum64(), 36)
-
-	// A change of the key has ended the rollout, and the driver is about to record that.
+	// If a write of the key has just ended the rollout, the driver has yet to record the end time.
+	// Show the present time until it does.
 	if s.State.Ended() && s.Ended.IsZero() && lost == "" {
 		s.Ended = m.cfg.Now().UTC()
 	}
 	return s
+}
+
+// revisionOf returns a hash of a status. It omits the fields that earlier versions lack, so that an
+// upgrade changes no revision.
+func revisionOf(s api.Rollout) string {
+	// Version 0.3.0 lacks these, which never change.
+	s.StartedOn = ""
+	s.StartedBy = ""
+	s.Services = nil
+	// Version 0.5.0 lacks these, which change together with Reason or Warnings.
+	s.Code = ""
+	s.Blamed = ""
+	s.Untested = false
+	// Version 0.6.0 lacks this.
+	s.Repaired = nil
+
+	sum := fnv.New64a()
+	_ = json.NewEncoder(sum).Encode(s) // a hash accepts all writes
+	return strconv.FormatUint(sum.Sum64(), 36)
 }
 
 // Viewer says whether a client may see the handlers of a key, and a key itself. The zero value sees neither.
@@ -220,19 +225,9 @@ func (m *Manager) Control(ctx context.Context, req api.RolloutControlRequest, v 
 	}
 	req.ID = r.Plan.ID
 
-	// Ask a quorum, to rule out that this agent is isolated. Also ask the driver, unless it is known
-	// to be lost. Supported is false for an agent that has not answered.
 	driver := r.Driver()
-	voters := newQuorum(snap, sampleSize)
-	asked := voters.live
-	if m.whyDriverLost(r, snap) == "" {
-		asked = append(asked, driver)
-	}
-	answers := m.askAll(ctx, asked, question{Key: r.Plan.Key, ID: req.ID}, func(answers map[string]answer) bool {
-		awaitsDriver := slices.Contains(asked, driver) && !answers[driver].Supported
-		return voters.check(answers) == nil && !awaitsDriver
-	})
-	if err := errors.Join(ctx.Err(), voters.check(answers)); err != nil {
+	driverAnswered, err := m.askQuorumAndDriver(ctx, r, snap)
+	if err != nil {
 		return api.Rollout{}, err
 	}
 
@@ -242,8 +237,8 @@ func (m *Manager) Control(ctx context.Context, req api.RolloutControlRequest, v 
 	}
 
 	order := r.NextOrder(req.Action, m.cfg.Self, members(r, snap))
-	driverSilent := r.Driver() == driver && !answers[driver].Supported
-	if driverSilent {
+	sameDriver := r.Driver() == driver // another agent may have taken over in the meantime
+	if sameDriver && !driverAnswered {
 		if req.Action == api.RolloutSkipWatch { // the next driver begins a new watch
 			return api.Rollout{}, fmt.Errorf("the driver %s does not answer; resume the rollout, so that this agent takes over", driver)
 		}
@@ -256,6 +251,30 @@ func (m *Manager) Control(ctx context.Context, req api.RolloutControlRequest, v 
 	m.cfg.Log.Info("an operator has changed a rollout", "key", r.Plan.Key, "action", req.Action, "driver", order.Driver)
 	m.save(ctx)
 	return m.Status(ctx, api.RolloutStatusRequest{ID: req.ID, Wait: time.Second}, v)
+}
+
+// askQuorumAndDriver returns an error unless a quorum answers, which shows that this agent is not
+// isolated. It also waits for an answer of the driver of r, unless the driver is known to be lost.
+func (m *Manager) askQuorumAndDriver(
+	ctx context.Context, r decide.Rollout, snap *view.Snapshot,
+) (driverAnswered bool, err error) {
+	driver := r.Driver()
+	voters := newQuorum(snap, sampleSize)
+	asked := voters.live
+	if m.whyDriverLost(r, snap) == "" {
+		asked = append(asked, driver)
+	}
+
+	answers := m.askAll(ctx, asked, question{Key: r.Plan.Key, ID: r.Plan.ID}, func(answers map[string]answer) bool {
+		awaitsDriver := slices.Contains(asked, driver) && !hasUsableAnswer(answers, driver)
+		return voters.check(answers) == nil && !awaitsDriver
+	})
+	return hasUsableAnswer(answers, driver), errors.Join(ctx.Err(), voters.check(answers))
+}
+
+// hasUsableAnswer reports whether a member has answered, and runs a version that supports rollouts.
+func hasUsableAnswer(answers map[string]answer, member string) bool {
+	return answers[member].Supported
 }
 
 // controllable returns the rollout of a request, and an error unless its action is possible now.

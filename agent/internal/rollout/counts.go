@@ -98,10 +98,16 @@ func (d *driver) addSample(s sample, r decide.Rollout) {
 	d.latest[s.host] = s
 	maps.DeleteFunc(d.latest, func(host string, _ sample) bool { return !slices.Contains(hosts, host) })
 
-	// Collect the counters of all hosts for the rule for hanging requests, and why any are missing.
-	flows := map[decide.Counter]decide.Flow{}
+	flows, problems := d.latestFlows(r.Plan.Options.Service, hosts)
+	d.decider.Count(r, counters, shorten(strings.Join(problems, "; ")))
+	d.decider.Track(r, flows, time.Now())
+}
+
+// latestFlows returns the counters that show hanging requests, from the latest sample of each host.
+// problems has the reasons why counters are missing.
+func (d *driver) latestFlows(service string, hosts []string) (flows map[decide.Counter]decide.Flow, problems []string) {
+	flows = map[decide.Counter]decide.Flow{}
 	counted := false
-	var problems []string
 	for _, host := range hosts {
 		if problem := d.latest[host].problem; problem != "" {
 			problems = append(problems, problem)
@@ -119,11 +125,9 @@ func (d *driver) addSample(s sample, r decide.Rollout) {
 		}
 	}
 	if !counted && problems == nil {
-		problems = []string{balancer.NoneCounts(r.Plan.Options.Service)}
+		problems = []string{balancer.NoneCounts(service)}
 	}
-
-	d.decider.Count(r, counters, shorten(strings.Join(problems, "; ")))
-	d.decider.Track(r, flows, time.Now())
+	return flows, problems
 }
 
 // recentResponses returns the responses that each member has just given with the stable value.

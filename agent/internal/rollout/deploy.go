@@ -29,35 +29,25 @@ func (m *Manager) arrange(
 		return decide.Arrange(o, selected)
 	}
 
-	// An undo is for emergencies, so it ignores the three refusals. Only checkKeys applies to it.
 	hosts := m.askHosts(ctx, m.cfg.View.Load(), question{Deploys: []string{o.Service}})[o.Service]
+
+	// An undo is for emergencies, so it may start where an ordinary deploy is refused.
 	emergency := req.kind() == kind.Undo
 	refused := cmp.Or(checkDeploy(req), refusal(o.Service, hosts), checkReinstall(req.kind(), hosts))
 	if refused != nil && !emergency {
 		return nil, refused
 	}
+
 	next := bundle.IDOf(req.Value)
 	stable := releaseIn(m.store.Get(req.Key))
 	if err := checkKeys(o, hosts, next, stable); err != nil {
 		return nil, err
 	}
 
-	// Skip the hosts in maintenance, and count those that take part.
-	included := 0
-	for i, s := range selected {
-		if stable.Tag == "" { // nothing runs before the first release
-			selected[i].Notes = slices.DeleteFunc(s.Notes, func(note string) bool { return note == noteCritical })
-		}
-		maintained := slices.ContainsFunc(hosts, func(h api.DeployHost) bool {
-			return h.Name == s.Name && h.State == api.HostMaintenance
-		})
-		if maintained {
-			selected[i].Skip = "is in maintenance"
-			selected[i].Down = true
-		} else if s.Skip == "" {
-			included++
-		}
+	if stable.Tag == "" {
+		dropCriticalNotes(selected) // nothing runs before the first release, so critical checks are normal
 	}
+	included := skipHostsInMaintenance(selected, hosts)
 
 	// The only host of a service is not drained, so the old release serves during the download.
 	if included == 1 && intended[o.Service] <= 1 {
@@ -93,6 +83,30 @@ func (m *Manager) arrange(
 			"the service "+o.Service+" has no earlier release, so a failure cannot be undone")
 	}
 	return plan, nil
+}
+
+// dropCriticalNotes removes from each member the note that it was critical before the rollout.
+func dropCriticalNotes(selected []decide.Selected) {
+	for i, s := range selected {
+		selected[i].Notes = slices.DeleteFunc(s.Notes, func(note string) bool { return note == noteCritical })
+	}
+}
+
+// skipHostsInMaintenance marks the selected members that are in maintenance as skipped. It returns
+// how many members still take part.
+func skipHostsInMaintenance(selected []decide.Selected, hosts []api.DeployHost) (included int) {
+	for i, s := range selected {
+		maintained := slices.ContainsFunc(hosts, func(h api.DeployHost) bool {
+			return h.Name == s.Name && h.State == api.HostMaintenance
+		})
+		if maintained {
+			selected[i].Skip = "is in maintenance"
+			selected[i].Down = true
+		} else if s.Skip == "" {
+			included++
+		}
+	}
+	return included
 }
 
 // forDeploy prepares the options of a deploy, before they get their defaults. It clears NoDrain,

@@ -38,7 +38,7 @@ func (m *Manager) needsDownload(plan *decide.Plan) bool {
 // dispatchDownloads starts a download for each running deploy in which this member waits for its
 // turn, and cancels the downloads of other rollouts and earlier attempts. The caller holds mu.
 func (m *Manager) dispatchDownloads(all []decide.Rollout) {
-	before := m.downloads
+	toCancel := m.downloads
 	m.downloads = map[string]*download{}
 	for _, r := range all {
 		id := r.Plan.ID
@@ -46,10 +46,10 @@ func (m *Manager) dispatchDownloads(all []decide.Rollout) {
 		switch {
 		case p.State != api.RolloutRunning:
 			// Its download, if any, is cancelled below.
-		case before[id] != nil && before[id].attempt == p.Attempt:
+		case toCancel[id] != nil && toCancel[id].attempt == p.Attempt:
 			// Keep the download of this attempt.
-			m.downloads[id] = before[id]
-			delete(before, id)
+			m.downloads[id] = toCancel[id]
+			delete(toCancel, id)
 		case m.needsDownload(r.Plan) && m.waitsForTurn(r) && candidate(r.Plan, m.store) != nil:
 			ctx, cancel := context.WithCancel(m.life)
 			d := &download{attempt: p.Attempt, cancel: cancel, done: make(chan struct{})}
@@ -61,7 +61,7 @@ func (m *Manager) dispatchDownloads(all []decide.Rollout) {
 		}
 	}
 
-	for _, d := range before {
+	for _, d := range toCancel {
 		d.cancel()
 	}
 }

@@ -83,11 +83,7 @@ func (m *Manager) drive(id string) {
 		confirmed = nil
 
 		if decision.Promote {
-			// Record the warnings first: a client stops reading when it sees the promoted entry.
-			withWarnings := r.Current()
-			withWarnings.Warnings = decision.Progress.Warnings
-			withWarnings.Untested = decision.Progress.Untested
-			_ = d.record(r, withWarnings) // if this fails, the write below has the warnings, too
+			d.recordWarnings(r, decision.Progress)
 			decision.Progress = d.promote(r, cluster, decision.Progress)
 		}
 
@@ -117,6 +113,15 @@ func (m *Manager) drive(id string) {
 		case <-m.life.Done():
 		}
 	}
+}
+
+// recordWarnings stores only the warnings of next. They must be stored before a promotion, because
+// a client stops reading when it sees the promoted entry.
+func (d *driver) recordWarnings(r decide.Rollout, next decide.Progress) {
+	p := r.Current()
+	p.Warnings = next.Warnings
+	p.Untested = next.Untested
+	_ = d.record(r, p) // if this fails, the record of the promotion has the warnings, too
 }
 
 // covers reports whether the confirmation of one decision also holds for the next.
@@ -195,7 +200,7 @@ func (d *driver) confirm(r decide.Rollout, snap *view.Snapshot, decision decide.
 		if len(answers) < len(decision.Confirm) || voters.check(answers) != nil {
 			return false
 		}
-		return !slices.ContainsFunc(decision.Confirm, func(name string) bool { return !answers[name].Supported })
+		return !slices.ContainsFunc(decision.Confirm, func(name string) bool { return !hasUsableAnswer(answers, name) })
 	}
 	answers := d.askAll(d.run, slices.Concat(voters.live, decision.Confirm), q, allAnswered)
 	if err := voters.check(answers); err != nil {
@@ -217,7 +222,7 @@ func (d *driver) confirm(r decide.Rollout, snap *view.Snapshot, decision decide.
 
 	for _, name := range decision.Confirm {
 		switch a := answers[name]; {
-		case !a.Supported: // it has not answered
+		case !hasUsableAnswer(answers, name):
 			d.awaitAnswer(name, q)
 			waits = wait{waitAnswer, "waiting for " + name + ": no answer"}
 		case r.Report(name).Phase == api.PhaseUpdated && a.Phase != api.PhaseUpdated:

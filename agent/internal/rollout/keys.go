@@ -26,31 +26,33 @@ func (m *Manager) Keys() map[string]string {
 // Readers returns, for each key, the live members that have a handler or template for it. Members that
 // are silent, or whose version cannot answer, may have one, so they are included.
 func (m *Manager) Readers(ctx context.Context, keys []string) map[string][]string {
-	var asked, unknown []string
+	var asked []string
 	for _, member := range m.cfg.View.Load().Members {
 		if up(member) {
 			asked = append(asked, member.Name)
 		}
 	}
 
+	// A member that gives no usable answer is not asked again, because each question to a silent
+	// member takes seconds. It is assumed to read that key, and all following keys.
+	var assumedReaders []string
 	readers := map[string][]string{}
 	for _, key := range keys {
 		answers := m.askAll(ctx, asked, question{Key: key}, nil)
-		var names, answering []string
+		var knownReaders, askAgain []string
 		for _, name := range asked {
-			a := answers[name]
-			if !a.Supported {
-				unknown = append(unknown, name)
+			if !hasUsableAnswer(answers, name) {
+				assumedReaders = append(assumedReaders, name)
 				continue
 			}
-			answering = append(answering, name)
-			if a.Reads {
-				names = append(names, name)
+			askAgain = append(askAgain, name)
+			if answers[name].Reads {
+				knownReaders = append(knownReaders, name)
 			}
 		}
 
-		asked = answering // each further question to a silent member would take seconds
-		readers[key] = slices.Sorted(slices.Values(append(names, unknown...)))
+		readers[key] = slices.Sorted(slices.Values(append(knownReaders, assumedReaders...)))
+		asked = askAgain
 	}
 	return readers
 }

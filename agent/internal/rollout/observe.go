@@ -175,9 +175,12 @@ func (w *member) observe(ctx context.Context, r decide.Report, restored bool) er
 			w.notices.warn(starting, difference(report, api.DifferenceTolerated))
 		}
 
-		// Settling means that the workers have not yet run long enough without a crash. With a
-		// tolerated crash, that would never end, so it then counts only for a limited time.
-		settling := report.Settling && (tolerated == nil || time.Since(start) < w.plan.Patience())
+		// The promotion waits until the workers have run for a while without a crash. A worker whose
+		// crashes are tolerated may never get there, so the wait for it is limited.
+		settling := report.Settling
+		if settling && tolerated != nil {
+			settling = time.Since(start) < w.plan.Patience()
+		}
 		polls.record(watch, waits, settling)
 
 		// Poll again after a pause if no change will be signalled, or if a time limit is running.

@@ -27,71 +27,81 @@ type retainedParts struct{ records, values, reports bool }
 
 // retain decides what stays in the store of each past rollout when a new one starts, by ID.
 //
-// The records stay for the most recent rollouts of the cluster, and for the last few of each key,
-// which an undo may need. The stable and candidate values can be large, and must also fit a budget.
+// The records stay for the most recent rollouts of the cluster, and for those that an undo may need.
+// The stable and candidate values can be large, so they may be deleted although the records stay.
 func (r records) retain(store kv.Reader) map[string]retainedParts {
 	past := slices.DeleteFunc(r.all(store), active)
+	presentDeploys := r.undos(store)
+	forUndo := retainForUndo(past, store)
 
+	retained := map[string]retainedParts{}
+	var preferred, others []string // rollouts whose values stay only if there is room
+	for i, one := range past {
+		id := one.Plan.ID
+		recent := i < maxPast-1 // the new rollout takes one place
+
+		// Keep the rollout that has written the present release with files. If it is a restart or
+		// repair, an undo finds its deploy through it.
+		wrotePresent := one.Stable == one.Plan.Version && releaseIn(store.Get(one.Plan.Key)).Files != ""
+		keep := retainedParts{records: recent || forUndo[id].records || wrotePresent, reports: recent}
+
+		switch {
+		case presentDeploys[id]:
+			// The deploy of a present release with files always stays, whatever its size.
+			keep.records = true
+			keep.values = true
+		case forUndo[id].values:
+			keep.values = true
+		case forUndo[id].records:
+			// An undo may need the values, but they are large.
+			preferred = append(preferred, id)
+		case recent:
+			others = append(others, id)
+		}
+		retained[id] = keep
+	}
+
+	// Keep further values until maxPastBytes is used up.
+	usedBytes := 0
+	for _, id := range slices.Concat(preferred, others) {
+		_, valuesSize := sizes(store, id)
+		usedBytes += valuesSize
+		keep := retained[id]
+		keep.values = usedBytes <= maxPastBytes
+		retained[id] = keep
+	}
+	return retained
+}
+
+// retainForUndo selects the past rollouts that an undo may need, newest first, until maxKeptBytes
+// is used up. It keeps the records of each, and the values only if they are small.
+func retainForUndo(past []decide.Rollout, store kv.Reader) map[string]retainedParts {
 	// Restarts and repairs are counted apart, so that they do not displace the deploy that an undo needs.
 	type series struct {
 		key        string
 		reinstalls bool
 	}
+	seen := map[series]int{}
+
 	retained := map[string]retainedParts{}
-	perKey := map[series]int{}
-	undos := r.undos(store)
-
-	// The values of these rollouts compete for maxPastBytes at the end, the preferred ones first.
-	var preferred, others []string
-	keptBytes := 0
-
-	for i, one := range past {
-		id := one.Plan.ID
-		recent := i < maxPast-1 // the new rollout takes one place
-		kind := series{one.Plan.Key, one.Plan.Kind().Reinstalls()}
-		perKey[kind]++
-
-		// The rollouts that an undo may need share maxKeptBytes, together with their small values.
-		// Large values count against maxPastBytes instead.
-		size, valuesSize := sizes(store, id)
-		small := valuesSize <= smallValues
-		if !small {
-			size -= valuesSize
-		}
-		keptForUndo := false
-		if needed(one, perKey[kind], store) {
-			keptBytes += size
-			keptForUndo = keptBytes <= maxKeptBytes
+	usedBytes := 0
+	for _, one := range past {
+		s := series{one.Plan.Key, one.Plan.Kind().Reinstalls()}
+		seen[s]++
+		if !needed(one, seen[s], store) {
+			continue
 		}
 
-		// Keep the rollout that has written the present release with files. If it is a restart or
-		// repair, an undo finds its deploy through it.
-		wrotePresent := one.Stable == one.Plan.Version && releaseIn(store.Get(one.Plan.Key)).Files != ""
-		retained[id] = retainedParts{
-			records: recent || keptForUndo || wrotePresent,
-			values:  keptForUndo && small,
-			reports: recent,
+		totalSize, valuesSize := sizes(store, one.Plan.ID)
+		keepValues := valuesSize <= smallValues
+		if keepValues {
+			usedBytes += totalSize
+		} else {
+			usedBytes += totalSize - valuesSize
 		}
-
-		switch {
-		case undos[id]:
-			// The deploy of a present release with files keeps its values regardless of both budgets.
-			retained[id] = retainedParts{records: true, values: true, reports: recent}
-		case keptForUndo && !small:
-			preferred = append(preferred, id)
-		case recent && !keptForUndo:
-			others = append(others, id)
+		if usedBytes <= maxKeptBytes {
+			retained[one.Plan.ID] = retainedParts{records: true, values: keepValues}
 		}
-	}
-
-	// Keep further values until maxPastBytes is used up.
-	bytes := 0
-	for _, id := range slices.Concat(preferred, others) {
-		_, values := sizes(store, id)
-		bytes += values
-		s := retained[id]
-		s.values = bytes <= maxPastBytes
-		retained[id] = s
 	}
 	return retained
 }

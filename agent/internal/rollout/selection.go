@@ -280,6 +280,9 @@ func (m *Manager) addLastReports(key string, selected []decide.Selected) {
 // member and ID. The gate does not cover them, but the candidate may break them.
 type bystanders map[[2]string]bool
 
+// passedBefore reports whether an instance passed before the change of its member.
+func (b bystanders) passedBefore(key [2]string) bool { return b[key] }
+
 // broken returns the instances of other services that passed before the update of their member, and
 // are critical now. For members that are not yet changed, it records in b which instances pass.
 func (b bystanders) broken(r decide.Rollout, members []decide.Member, snap *view.Snapshot) (list []decide.Bystander) {
@@ -303,7 +306,7 @@ func (b bystanders) broken(r decide.Rollout, members []decide.Member, snap *view
 			switch {
 			case r.Phase(m.Name) == api.PhaseWaiting || pausedBeforeChange:
 				b[key] = i.Status == service.Passing || i.Status == service.Warning
-			case updated && b[key] && failing && !ignored(m, i, o):
+			case updated && b.passedBefore(key) && failing && !ignored(m, i, o):
 				list = append(list, decide.Bystander{Service: i.Name, ID: i.ID, Member: m.Name})
 			}
 		}

@@ -33,15 +33,10 @@ func (m *Manager) Undoing(req api.RolloutUndoRequest) (Request, error) {
 		last = all[at]
 	}
 
-	// promoted is the rollout to undo: it has brought the present value. If the user has named a later
-	// repair or restart, which installed the same value again, take that to mean promoted.
+	// The rollout to undo is the one that has brought the present value. The user may also give the
+	// ID of a later repair or restart, which has only installed that value again.
 	promoted := broughtBy(m.store, all, last.Stable)
-	standsForPromoted := func(r decide.Rollout) bool {
-		return r.Plan.ID == req.ID &&
-			r.Current().State == api.RolloutPromoted &&
-			broughtBy(m.store, all, r.Plan.Version) == promoted
-	}
-	if promoted != nil && slices.ContainsFunc(all, standsForPromoted) {
+	if promoted != nil && m.installedValueOf(all, req.ID, promoted) {
 		req.ID = promoted.ID
 	}
 
@@ -54,8 +49,26 @@ func (m *Manager) Undoing(req api.RolloutUndoRequest) (Request, error) {
 		return Request{}, err
 	}
 
-	u := Request{
-		RolloutStartRequest: api.RolloutStartRequest{Key: req.Key, DryRun: req.DryRun, If: &last.Stable},
+	return m.undoRequest(req, all, promoted, last.Stable)
+}
+
+// installedValueOf reports whether the rollout with an ID was promoted, and has installed the value
+// that origin introduced. all has the rollouts of the key.
+func (m *Manager) installedValueOf(all []decide.Rollout, id string, origin *decide.Plan) bool {
+	return slices.ContainsFunc(all, func(r decide.Rollout) bool {
+		return r.Plan.ID == id &&
+			r.Current().State == api.RolloutPromoted &&
+			broughtBy(m.store, all, r.Plan.Version) == origin
+	})
+}
+
+// undoRequest builds the request that brings back the value which the rollout promoted has replaced.
+// The request succeeds only if the key still has the given version. all has the rollouts of the key.
+func (m *Manager) undoRequest(
+	req api.RolloutUndoRequest, all []decide.Rollout, promoted *decide.Plan, version uint64,
+) (u Request, err error) {
+	u = Request{
+		RolloutStartRequest: api.RolloutStartRequest{Key: req.Key, DryRun: req.DryRun, If: &version},
 		Undoes:              promoted.ID,
 	}
 	u.Options = m.withoutLostMembers(promoted.Options)
@@ -104,17 +117,24 @@ func broughtBy(store kv.Reader, all []decide.Rollout, version uint64) *decide.Pl
 		value = candidate(plan, store)
 	}
 
-	// Find the newest earlier promotion that was no repair or restart. A rollout also counts as
-	// promoted if the key had its version when plan began (plan.Base).
-	for _, r := range all[at:] {
+	previous := promotionBefore(plan, all[at:])
+	if previous == nil {
+		return nil
+	}
+	if e := candidate(previous, store); e != nil && value != nil && sameValue(e.Value, value.Value) {
+		return previous
+	}
+	return nil // a plain write has changed the value since that promotion, or a value is not stored
+}
+
+// promotionBefore returns the newest promoted rollout in older that is no repair or restart, or nil.
+// A rollout also counts as promoted if the key had its version when plan began.
+func promotionBefore(plan *decide.Plan, older []decide.Rollout) *decide.Plan {
+	for _, r := range older {
 		wasPromoted := r.Plan.Version == plan.Base || r.Current().State == api.RolloutPromoted
-		if r.Plan.Kind().Reinstalls() || !wasPromoted {
-			continue
-		}
-		if e := candidate(r.Plan, store); e != nil && value != nil && sameValue(e.Value, value.Value) {
+		if wasPromoted && !r.Plan.Kind().Reinstalls() {
 			return r.Plan
 		}
-		break // the value is from a plain write after this promotion
 	}
 	return nil
 }

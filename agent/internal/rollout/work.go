@@ -89,17 +89,8 @@ func (w *member) drain(phase context.Context, r decide.Report) (o outcome) {
 func (w *member) change(phase context.Context, r decide.Report, restored bool) (o outcome) {
 	// Drain for a rollback, or again if a restart of the agent has ended the drain.
 	if w.update == nil || r.Phase == api.PhaseReturnDraining {
-		o.err = w.open(phase, r)
-		if o.err != nil {
-			return o
-		}
-		if r.Broken && r.Drain {
-			// Its checks have become worse with the candidate, so also publish it as critical.
-			w.update.Evict()
-		}
-		o.err = w.update.Drain(phase)
-		if o.err != nil {
-			return o
+		if err := w.drainAgain(phase, r); err != nil {
+			return outcome{err: err}
 		}
 	}
 
@@ -149,6 +140,18 @@ func (w *member) change(phase context.Context, r decide.Report, restored bool) (
 		o.Withheld = w.withheld(r)
 	}
 	return o
+}
+
+// drainAgain takes this member out of traffic in a phase that follows its first drain.
+func (w *member) drainAgain(phase context.Context, r decide.Report) error {
+	if err := w.open(phase, r); err != nil {
+		return err
+	}
+	if r.Broken && r.Drain {
+		// Its checks have become worse with the candidate, so also publish it as critical.
+		w.update.Evict()
+	}
+	return w.update.Drain(phase)
 }
 
 // awaitTurn waits while the handlers of the key are busy with other keys, and returns that time.

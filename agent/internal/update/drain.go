@@ -24,7 +24,7 @@ func (u *Update) Drain(ctx context.Context) error {
 
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	u.unverified = !u.req.NoDrain
+	u.invalidateOnClose = !u.req.NoDrain
 	u.updater.cfg.Log.Info("an update of a service begins", "service", u.req.Service)
 	return nil
 }
@@ -64,13 +64,9 @@ func (u *Update) takeOut(ctx context.Context) error {
 		return nil
 	}
 
-	// Clients of DNS and HTTP confirm nothing, so they get a fixed time if any instance has traffic.
-	// An instance has if its status is better than critical, or if it is kept despite that status.
+	// Clients of DNS and HTTP cannot confirm a drain, so they get a fixed time to move away.
 	until := time.Now()
-	hasTraffic := slices.ContainsFunc(u.services(), func(s registry.Service) bool {
-		return s.Instance.KeepCritical || service.Critical.Worse(s.Instance.Status)
-	})
-	if hasTraffic {
+	if slices.ContainsFunc(u.services(), mayHaveTraffic) {
 		until = until.Add(u.req.Drain)
 	}
 
@@ -84,6 +80,11 @@ func (u *Update) takeOut(ctx context.Context) error {
 		}
 		return life.Sleep(ctx, time.Until(until))
 	})
+}
+
+// mayHaveTraffic reports whether an instance is better than critical, or is kept despite that status.
+func mayHaveTraffic(s registry.Service) bool {
+	return s.Instance.KeepCritical || service.Critical.Worse(s.Instance.Status)
 }
 
 // The states of instances that confirm can wait for.
@@ -116,7 +117,7 @@ func (u *Update) confirm(ctx context.Context, serving bool) error {
 		state = "is in use"
 	}
 
-	lenient := u.req.Force || u.req.Unconfirmed
+	skipUnreachable := u.req.Force || u.req.Unconfirmed
 	names := slices.Sorted(maps.Keys(instances))
 	results, errs := u.ask(ctx, names, func(name string) balancer.Change {
 		return balancer.Change{
@@ -124,7 +125,7 @@ func (u *Update) confirm(ctx context.Context, serving bool) error {
 			Instances: instances[name],
 			Serving:   serving,
 			Temporary: !serving && !u.permanent,
-			SkipGone:  lenient,
+			SkipGone:  skipUnreachable,
 		}
 	})
 
@@ -132,7 +133,7 @@ func (u *Update) confirm(ctx context.Context, serving bool) error {
 		result := results[i]
 		err := errs[i]
 		// A load balancer that cannot answer may still send requests, which fails a drain.
-		if err == nil && len(result.Unconfirmed) > 0 && !serving && !lenient {
+		if err == nil && len(result.Unconfirmed) > 0 && !serving && !skipUnreachable {
 			err = errors.New(strings.Join(result.Unconfirmed, "; "))
 			result.Unconfirmed = nil
 		}
@@ -145,14 +146,22 @@ func (u *Update) confirm(ctx context.Context, serving bool) error {
 		}
 
 		err = fmt.Errorf("%w that %s %s: %w", ErrUnconfirmed, name, state, err)
-		accepted := u.req.Force || (u.req.Unconfirmed && !serving)
-		if ctx.Err() != nil || !accepted {
+		if ctx.Err() != nil || u.requiresConfirmation(serving) {
 			return err
 		}
 		u.req.Force = true // the same load balancers will not confirm the end of the drain
 		u.warn(err.Error())
 	}
 	return nil
+}
+
+// requiresConfirmation reports whether the update fails if the load balancers do not confirm a
+// change. serving is true for the return to traffic, and false for the drain.
+func (u *Update) requiresConfirmation(serving bool) bool {
+	if u.req.Force {
+		return false
+	}
+	return serving || !u.req.Unconfirmed
 }
 
 // ask asks the load balancers about all named services at once. It returns a result and an error

@@ -95,31 +95,36 @@ func (up *Updater) RecheckFailed(selected Selection, ignore []string) {
 }
 
 // Repeat gives another chance to a check whose result is worse than before the update. runs is how
-// many results have been worse. The check always runs again after the first, and after further ones
-// up to failures_before_critical. open means that the caller must wait for the next result. It is
-// false for a TTL check, which the agent cannot run.
+// many of its results have been worse. Repeat returns true if the caller must wait for the next
+// result, and false if the failure is final.
 func (up *Updater) Repeat(worse *gate.CheckError, runs int) (open bool) {
+	mayHaveRecovered := false
 	for _, c := range up.cfg.Registry.Checks() {
 		if c.ServiceID != worse.Instance || cmp.Or(c.Name, c.ID) != worse.Check {
 			continue
 		}
+		if c.IsTTL() {
+			return false // the agent cannot run such a check
+		}
 
+		lastRunFailed := c.Raw.Worse(service.Passing)
+		if !lastRunFailed {
+			// The check has passed since, or is already running again.
+			mayHaveRecovered = true
+			continue // another check may have the same name
+		}
+
+		// A check always gets a second run, and further runs up to failures_before_critical.
 		belowThreshold := c.Result.Status != service.Critical && runs < c.FailuresBeforeCritical
-		switch {
-		case c.IsTTL():
-			return false
-		case !c.Raw.Worse(service.Passing):
-			// Raw is the result of the last run, without thresholds. The check has passed, or is
-			// already running again. Wait for its status to follow, unless worse had no result at all.
-			open = worse.Status != ""
-		case runs == 1 || belowThreshold:
+		if runs == 1 || belowThreshold {
 			up.cfg.Registry.Recheck(c.ID)
 			return true
-		default:
-			return false
 		}
+		return false
 	}
-	return open
+
+	// A new result can only help if a bad result has caused the failure.
+	return mayHaveRecovered && worse.Status != ""
 }
 
 // eachFailed calls do for the checks that can run again, have not passed, and are not ignored.

@@ -139,9 +139,9 @@ type Update struct {
 	replaced []string    // the IDs of instances that have registered again with another ID
 	awaited  []string    // the names of the parts in which it has waited for another update
 
-	mu         sync.Mutex
-	closed     bool
-	unverified bool // the instances are drained, and may have changed since their checks ran
+	mu                sync.Mutex
+	closed            bool
+	invalidateOnClose bool // the instances are drained, and may have changed since their checks ran
 }
 
 // Begin is Open and Drain. After an error, the update is closed.
@@ -230,7 +230,7 @@ func (u *Update) Close() {
 		return
 	}
 	u.closed = true
-	if u.unverified {
+	if u.invalidateOnClose {
 		u.lease.Invalidate()
 	}
 	if u.claimed.Load() {

@@ -174,7 +174,7 @@ func (u *Update) Finish(ctx context.Context) error {
 
 	u.mu.Lock()
 	closed := u.closed
-	u.unverified = false
+	u.invalidateOnClose = false
 	u.mu.Unlock()
 	if closed {
 		return errors.New("the update has already ended")

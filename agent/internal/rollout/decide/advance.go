@@ -318,8 +318,8 @@ func (s *step) admit(c memberGroups) {
 		c.due = c.due[next : next+1]
 	}
 
-	var last []string // the services whose last server was passed over
-	full := false     // a member was passed over, because broken ones use up the limit
+	var servicesAtRisk []string // the services whose last server was passed over
+	limitUsedUp := false        // a member was passed over, because broken ones use up the limit
 	for _, m := range c.due {
 		oneAtATime := s.onTrial() // until a member of an undo or repair has passed
 		if c.out >= s.Plan.Limit || (oneAtATime && c.out > 0) {
@@ -329,26 +329,20 @@ func (s *step) admit(c memberGroups) {
 		// Broken members use up the limit, too. But updating one, or a member without traffic, is free.
 		costsCapacity := len(m.Serves) > 0 && !slices.Contains(c.broken, m.Name)
 		if costsCapacity && c.out+len(c.broken) >= s.Plan.Limit {
-			full = true
+			limitUsedUp = true
 			continue
 		}
 
-		// servedAlone has the services of which m is the last server in traffic.
-		var servedAlone []string
-		for _, name := range m.Serves {
-			if s.Servers[name]-c.drained[name] <= 1 {
-				servedAlone = append(servedAlone, name)
-			}
-		}
-
-		// A last server waits for the members that are changing, unless all may be out at once.
+		// The last server of a service waits for the members that are changing, unless all members
+		// may be out at once.
+		servedAlone := s.servedOnlyBy(m, c.drained)
 		if len(servedAlone) > 0 && c.out > 0 && s.Plan.Limit < len(s.Members) {
 			return
 		}
 		// If the other servers of such a service have failed, pass over m: the update of other
 		// members may bring some of them back.
 		if guarded := s.guarded(servedAlone, c); len(guarded) > 0 {
-			last = extend(last, guarded...)
+			servicesAtRisk = extend(servicesAtRisk, guarded...)
 			continue
 		}
 
@@ -364,12 +358,23 @@ func (s *step) admit(c memberGroups) {
 	switch {
 	case c.out > 0:
 		// Members are changing, so the rollout is not stuck.
-	case full:
+	case limitUsedUp:
 		s.holdForBroken(c.broken, c.updated)
-	case len(last) > 0 && len(c.failed) > 0 && s.Plan.Kind() == kind.Repair:
+	case len(servicesAtRisk) > 0 && len(c.failed) > 0 && s.Plan.Kind() == kind.Repair:
 		// The repair has failed on other members, and only a last server is left.
 		s.holdForBroken(c.failed, c.updated)
-	case len(last) > 0:
-		s.holdForCapacity(last)
+	case len(servicesAtRisk) > 0:
+		s.holdForCapacity(servicesAtRisk)
 	}
+}
+
+// servedOnlyBy returns the services of which m is the last server in traffic. drained has the number
+// of servers that the rollout has taken out, by service.
+func (s *step) servedOnlyBy(m Member, drained map[string]int) (services []string) {
+	for _, name := range m.Serves {
+		if s.Servers[name]-drained[name] <= 1 {
+			services = append(services, name)
+		}
+	}
+	return services
 }

@@ -135,6 +135,8 @@ const (
 	minRequests = 20
 	// minErrors is how many errors a fresh window needs for a failure.
 	minErrors = 5
+	// minComparedRequests is how many requests it takes to tell that members differ from each other.
+	minComparedRequests = minErrors
 	// manyErrors fail a wave at once if they are most of its requests.
 	manyErrors = 10
 	// sustainedErrors is how many errors both windows need together: one burst can fall into both.

@@ -80,10 +80,9 @@ func (s *step) classifyRequests(timedOut bool) (list findings) {
 	}
 
 	counts := &s.timers.errors
-	e := evidence{timedOut: timedOut}
 	// Inconclusive errors start a second count. That count can show that the errors have stopped only
 	// after it has run for the length of a watch, or for the timeout if that is shorter.
-	e.watched = counts.recount != nil && s.elapsed(counts.recount.since, min(s.Plan.Watch(), s.Plan.Timeout()))
+	watched := counts.recount != nil && s.elapsed(counts.recount.since, min(s.Plan.Watch(), s.Plan.Timeout()))
 
 	var pool []string // the members that are also judged together
 	worst := ""       // the member of the pool with the most errors
@@ -93,6 +92,7 @@ func (s *step) classifyRequests(timedOut bool) (list findings) {
 			continue
 		}
 
+		e := evidence{timedOut: timedOut, watched: watched}
 		e.whole, e.fresh = counts.windows(s.Plan, m.Name)
 		if s.cannotWorsen(m.Name) {
 			// The member served no clients before its change, so its errors must not fail the rollout.
@@ -112,6 +112,7 @@ func (s *step) classifyRequests(timedOut bool) (list findings) {
 		list = append(list, f)
 	}
 
+	e := evidence{timedOut: timedOut, watched: watched}
 	e.whole, e.fresh = counts.windows(s.Plan, pool...)
 	pooled := finding{class: e.classify(limit), window: e.whole, subject: "the updated members", member: worst}
 	return append(list, pooled)

@@ -138,7 +138,7 @@ func (d *Driver) Track(r Rollout, flows map[Counter]Flow, now time.Time) {
 
 		// The member is suspect if the stable members did clearly better. If it has answered before,
 		// that takes several requests: among many healthy members, one always has a request in progress.
-		significant := !st.answered || st.own.requests() >= minErrors
+		significant := !st.answered || st.own.requests() >= minComparedRequests
 		if st.standsOut() && significant {
 			st.suspect = true
 		}
@@ -200,7 +200,7 @@ func (s *step) whyStallUntested() string {
 	stalls := s.stalls()
 	for _, m := range s.Members {
 		st := stalls[m.Name]
-		fewRequests := st.own.requests() < minErrors
+		fewRequests := st.own.requests() < minComparedRequests
 		shortBurst := st.answered && st.read.Sub(st.since) < burstTime
 		switch {
 		case !st.suspect && (fewRequests || shortBurst):

@@ -25,31 +25,42 @@ func (r Responses) share() float64 { return api.RequestCount(r).Share() }
 
 func (r Responses) mostlyFail() bool { return r.Errors >= several && 2*r.Errors > r.Total }
 
-// NoteRequests records the responses of the members just before the rollout, as a baseline. The
-// first member to be updated has no other earlier counts, and it may be the only member.
+// NoteRequests sets p.Requests, the baseline with which the error rate of the candidate is compared.
+// recent has the responses of each member just before the rollout. Without them, the first member
+// to be updated might have nothing to be compared with: it may be the only member.
 func (p *Plan) NoteRequests(recent map[string]Responses) {
-	failing := func(r Responses) bool { return r.Errors >= minErrors && r.mostlyFail() }
-	var all, working Responses
+	var ofAllMembers, ofWorkingMembers Responses
 	for _, r := range recent {
-		all = all.plus(r)
-		if !failing(r) {
-			working = working.plus(r)
+		ofAllMembers = ofAllMembers.plus(r)
+		if !r.showBrokenMember() {
+			ofWorkingMembers = ofWorkingMembers.plus(r)
 		}
 	}
 
-	// If the rest have too few requests, or many errors too, no member stands out.
-	if working.Total < minErrors || working.share() > degradedShare {
-		p.Requests = all
+	if !ofWorkingMembers.showHealthyService() {
+		// The errors may affect the whole service, so all members belong in the baseline.
+		p.Requests = ofAllMembers
 		return
 	}
 
-	// Leave the failing members out, so that their errors excuse no release on the others.
-	p.Requests = working
+	// The service is healthy, so a broken member is an outlier. Leave it out of the baseline, or its
+	// errors would make a bad candidate look no worse than the stable value.
+	p.Requests = ofWorkingMembers
 	for _, m := range p.Members {
-		if failing(recent[m.Name]) {
+		if recent[m.Name].showBrokenMember() {
 			p.Outliers = append(p.Outliers, m.Name)
 		}
 	}
+}
+
+// showBrokenMember reports whether most responses of a member are errors, and not just a few.
+func (r Responses) showBrokenMember() bool {
+	return r.Errors >= minErrors && r.mostlyFail()
+}
+
+// showHealthyService reports whether there are enough responses to judge, and few are errors.
+func (r Responses) showHealthyService() bool {
+	return r.Total >= minComparedRequests && r.share() <= degradedShare
 }
 
 // Counter identifies cumulative Responses.

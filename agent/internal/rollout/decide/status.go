@@ -212,50 +212,75 @@ func (r Rollout) addMembers(s *api.Rollout, p Progress, members []Member) {
 	s.Members = append(skipped, s.Members...)
 }
 
-// memberStatus describes one member. note is its note in the plan, which a note about its present
-// state replaces.
-func (r Rollout) memberStatus(p Progress, m Member, note string) api.RolloutMember {
+// memberStatus describes one member for clients. It shows planNote, the member's note in the plan,
+// unless there is something to say about the member's present state.
+func (r Rollout) memberStatus(p Progress, m Member, planNote string) api.RolloutMember {
 	report := r.Report(m.Name)
-
-	// Choose the phase and error to show. They normally follow from the member's report.
-	shown := r.result(report, m, p.State)
-	atEnd, recorded := p.Results[m.Name]
-	noReport := report.Phase == api.PhaseWaiting // also if a later rollout has replaced the report
-	switch {
-	case recorded && (noReport || p.State == api.RolloutPromoted):
-		// Use what the driver recorded at the end: the report is gone, or may have changed since.
-		shown = atEnd
-	case shown.Phase != api.PhaseWaiting:
-		// The member's own report has its phase.
-	case slices.Contains(p.Admit, m.Name) && !p.State.Ended():
-		// The member is admitted, but its first report has not arrived.
-		shown.Phase = api.PhaseDraining
-	case !m.Up || p.State.Ended():
-		shown.Phase = api.PhaseSkipped
+	shown := r.shownResult(p, m, report)
+	s := api.RolloutMember{
+		Name:  m.Name,
+		Wave:  m.Wave,
+		Phase: shown.Phase,
+		Note:  cmp.Or(r.stateNote(p, m, report, shown), planNote),
+		Error: shown.Error,
 	}
 
-	s := api.RolloutMember{Name: m.Name, Wave: m.Wave, Phase: shown.Phase, Note: note, Error: shown.Error}
-
-	// What a changing member waits for belongs to its reported phase, so omit it beside another phase.
-	showsReportedPhase := shown.Phase == report.Phase
-	if m.Up && report.Changing() && showsReportedPhase {
+	// The report says what the member waits for in report.Phase. That text would not fit another phase.
+	if m.Up && report.Changing() && shown.Phase == report.Phase {
 		s.Waits = report.Waits
 		s.Code = report.WaitsCode
 	}
+	return s
+}
 
+// shownResult returns the phase and the error that clients see for a member.
+func (r Rollout) shownResult(p Progress, m Member, report Report) Result {
+	if final, ok := p.finalResult(m.Name, report); ok {
+		return final
+	}
+
+	result := r.result(report, m, p.State)
+	if result.Phase != api.PhaseWaiting {
+		return result
+	}
+
+	// According to its report, the member has not begun its update.
+	switch {
+	case p.State.Ended():
+		result.Phase = api.PhaseSkipped
+	case slices.Contains(p.Admit, m.Name):
+		// The driver has told it to begin, and its first report has not arrived yet.
+		result.Phase = api.PhaseDraining
+	case !m.Up:
+		result.Phase = api.PhaseSkipped
+	}
+	return result
+}
+
+// finalResult returns the result that the driver recorded for a member when the rollout ended. ok
+// means that it exists, and must be shown instead of the member's report: either a later rollout
+// has replaced the report, or the report may have changed since the promotion.
+func (p Progress) finalResult(member string, report Report) (final Result, ok bool) {
+	final, recorded := p.Results[member]
+	reportReplaced := report.Phase == api.PhaseWaiting // a missing report has this phase
+	return final, recorded && (reportReplaced || p.State == api.RolloutPromoted)
+}
+
+// stateNote explains to the operator what is unusual about a member's state, or returns "".
+func (r Rollout) stateNote(p Progress, m Member, report Report, shown Result) string {
 	switch {
 	case !m.Up && report.Busy() && !r.Overwritten():
-		s.Note = "does not answer, and may still have the candidate"
+		return "does not answer, and may still have the candidate"
 	case !m.Up && !p.State.Ended():
-		s.Note = "is down"
+		return "is down"
 	case shown.Phase == api.PhaseLeft:
-		s.Note = "has left or was stopped after its change, so it has not tested the candidate"
+		return "has left or was stopped after its change, so it has not tested the candidate"
 	case shown.Phase == api.PhaseWithdrawn:
-		s.Note = "its handlers ran as for a deletion, so it may still run the candidate"
+		return "its handlers ran as for a deletion, so it may still run the candidate"
 	case shown.Phase == api.PhaseUnchanged:
-		s.Note = "has no handler or template for the key"
+		return "has no handler or template for the key"
 	case report.Unhealthy:
-		s.Note = "was critical before, and still is"
+		return "was critical before, and still is"
 	}
-	return s
+	return ""
 }

@@ -479,13 +479,15 @@ func (b *Balancers) askLocal(q api.BalancerQuestion, brief bool) (a answer) {
 	defer b.mu.Unlock()
 
 	var blocked []string // describes the processes that are gone, and still waited for
-	lost := true         // all of these have been gone for returnTime
+	mayReturn := false   // one of them has been gone for less than returnTime
 	for _, key := range b.localKeys(q) {
 		if d, gone := b.absence(key); gone {
 			text := absenceText(key, d)
 			if brief || d < blockTime {
 				blocked = append(blocked, text)
-				lost = lost && d >= returnTime
+				if d < returnTime {
+					mayReturn = true
+				}
 			} else {
 				a.Warning = text
 			}
@@ -513,7 +515,7 @@ func (b *Balancers) askLocal(q api.BalancerQuestion, brief bool) (a answer) {
 	if a.Waiting == "" && len(blocked) > 0 {
 		a.Waiting = printable(strings.Join(blocked, "; "))
 		a.Gone = true
-		a.Lost = brief && lost
+		a.Lost = brief && !mayReturn
 	}
 	return a
 }

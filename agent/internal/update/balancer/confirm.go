@@ -152,17 +152,14 @@ func (b *Balancers) await(ctx context.Context, members []string, q question, ent
 		}
 		a, silent := b.ask(ctx, member, q)
 
-		// Gone means that a load balancer cannot be reached. Lost means that the wait for its return
-		// is over, normally returnTime after it was last present.
-		if !a.Gone {
+		// If a load balancer cannot be reached (Gone), it has returnTime to come back. When this agent
+		// or the member gives up that wait, the load balancer is Lost.
+		if a.Gone {
+			a.Lost = a.Lost || b.givesUpAtOnce(c, silent) || time.Since(w.present) >= returnTime
+		} else {
+			a.Lost = false
 			w.present = time.Now()
 		}
-
-		// With SkipGone, or when instances return to traffic, it is lost at once. But a member that
-		// is only silent may have missed one request, so it gets its time unless this agent is isolated.
-		needsNoWait := c.SkipGone || c.Serving
-		skip := needsNoWait && (!silent || b.cfg.View.Load().Confidence.Isolated)
-		a.Lost = a.Gone && (a.Lost || skip || time.Since(w.present) >= returnTime)
 		done := a.Waiting == "" || a.Lost
 
 		// A request that ctx has interrupted must not replace the real reason for the wait.
@@ -189,6 +186,20 @@ func (b *Balancers) await(ctx context.Context, members []string, q question, ent
 		last[i].Lost = last[i].Gone && errors.Is(ctx.Err(), context.DeadlineExceeded)
 	}
 	return last
+}
+
+// givesUpAtOnce reports whether a change goes on without waiting for an unreachable load balancer.
+// agentSilent means that the agent on the load balancer's host has not answered.
+func (b *Balancers) givesUpAtOnce(c Change, agentSilent bool) bool {
+	strictDrain := !c.Serving && !c.SkipGone
+	if strictDrain {
+		return false
+	}
+	if agentSilent {
+		// It may have missed just one request, so keep asking, unless this agent is isolated.
+		return b.cfg.View.Load().Confidence.Isolated
+	}
+	return true
 }
 
 func pause(_, waited time.Duration) time.Duration { return min(max(waited/40, minPause), maxPause) }

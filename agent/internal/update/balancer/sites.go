@@ -43,12 +43,7 @@ func (b *Balancers) RecordFailovers(site string, services []string) {
 	maps.DeleteFunc(b.failovers, func(_ failover, last time.Time) bool { return now.Sub(last) > failoverTail })
 
 	for _, name := range services[:min(len(services), api.MaxReportedFailovers)] {
-		// Beyond the limit, one wildcard for each site stands for its further services.
-		f := failover{site, name}
-		if _, known := b.failovers[f]; !known && len(b.failovers) >= api.MaxReportedFailovers {
-			f.service = api.AnyService
-		}
-
+		f := b.failoverFor(site, name)
 		_, known := b.failovers[f]
 		hasRoom := len(b.failovers) < api.MaxReportedFailovers+maxSites
 		if known || (hasRoom && validService(f.service)) {
@@ -56,6 +51,16 @@ func (b *Balancers) RecordFailovers(site string, services []string) {
 		}
 	}
 	b.publishFailovers()
+}
+
+// failoverFor returns the key in b.failovers for a service that a site sends here. When that map is
+// full, all further services of the site share one wildcard key. The caller holds mu.
+func (b *Balancers) failoverFor(site, service string) failover {
+	f := failover{site, service}
+	if _, known := b.failovers[f]; !known && len(b.failovers) >= api.MaxReportedFailovers {
+		f.service = api.AnyService
+	}
+	return f
 }
 
 func validService(name string) bool {
