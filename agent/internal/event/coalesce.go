@@ -201,9 +201,7 @@ func combine(held []heldMember, next heldMember) []heldMember {
 	return append(held, next)
 }
 
-// flush releases all held member events, and appends them to out. It groups the members into one
-// event for each type, in the order of arrival of their first members. It repeats a type if the
-// events of a node would otherwise change their order.
+// flush releases all held member events in the order of their arrival, and appends them to out.
 func (h *memberHold) flush(out []Event) []Event {
 	h.stop()
 	byNode := slices.Collect(maps.Values(h.latest))
@@ -212,11 +210,17 @@ func (h *memberHold) flush(out []Event) []Event {
 	clear(h.latest)
 	h.seq = 0
 
-	var events []*Member
-	// The position in events of the last event of each type, and of the last event that has each node.
-	// Positions count from 1, so that 0 means none.
-	lastOfKind := map[Type]int{}
-	lastOfNode := map[string]int{}
+	changes := h.dropRepeats(held)
+	for _, e := range groupByKind(changes) {
+		out = append(out, e)
+	}
+	return out
+}
+
+// dropRepeats returns the held changes that say something new about their node, and records them in
+// h.sent. The result reuses the memory of held.
+func (h *memberHold) dropRepeats(held []heldMember) []heldMember {
+	kept := held[:0]
 	for _, change := range held {
 		name := change.member.Name
 
@@ -236,24 +240,28 @@ func (h *memberHold) flush(out []Event) []Event {
 		} else {
 			h.sent[name] = change
 		}
+		kept = append(kept, change)
+	}
+	return kept
+}
 
-		// The member can share the last event of this type only if that comes after all events that
-		// have the member already.
-		canShare := lastOfKind[change.kind] > lastOfNode[name]
-		if !canShare {
+// groupByKind merges changes of the same kind into one event with several members. It starts another
+// event of a kind if the changes of one node would otherwise be reported out of order.
+func groupByKind(changes []heldMember) (events []*Member) {
+	lastOfKind := map[Type]int{}     // index of the last event of each kind
+	firstAllowed := map[string]int{} // for each node, the index after its last event
+	for _, change := range changes {
+		name := change.member.Name
+		i, exists := lastOfKind[change.kind]
+		if !exists || i < firstAllowed[name] {
+			i = len(events)
 			events = append(events, &Member{Kind: change.kind})
-			lastOfKind[change.kind] = len(events)
+			lastOfKind[change.kind] = i
 		}
-		position := lastOfKind[change.kind]
-		lastOfNode[name] = position
-		e := events[position-1]
-		e.Members = append(e.Members, change.member)
+		events[i].Members = append(events[i].Members, change.member)
+		firstAllowed[name] = i + 1
 	}
-
-	for _, e := range events {
-		out = append(out, e)
-	}
-	return out
+	return events
 }
 
 // sameAddrAndTags reports whether neither address nor tags differ.

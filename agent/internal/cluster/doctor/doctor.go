@@ -230,27 +230,29 @@ func (m *Member) Examine(self Local) []api.Finding {
 		found = append(found, m.size())
 	}
 
-	// Most other findings need the member's description of itself. A shared address is reported
-	// in any case, and replaces the usual finding about the address.
-	if m.Health != nil && !m.Serf {
-		address := m.address(self)
-		if shared {
-			address = conflict
-		}
-		health := m.Health
-		found = append(found,
-			m.clock(),
-			address,
-			load("load", health.Queues, health.Score, health.Waiting),
-			m.view(self),
-		)
-		found = append(found, m.datacenter(self)...)
-		found = append(found, m.ignoresWAN(self)...)
-	} else if shared {
+	switch {
+	case m.Health != nil && !m.Serf:
+		found = append(found, m.examineHealth(self)...)
+	case shared:
 		found = append(found, conflict)
 	}
-
 	return append(found, self.Stores.Examine(m.Name)...)
+}
+
+// examineHealth returns the findings that need the member's description of itself, m.Health.
+func (m *Member) examineHealth(self Local) []api.Finding {
+	address := m.address(self)
+	if conflict, shared := m.sharedAddress(); shared {
+		address = conflict
+	}
+
+	found := []api.Finding{
+		m.clock(),
+		address,
+		load("load", m.Health.Queues, m.Health.Score, m.Health.Waiting),
+		m.view(self),
+	}
+	return slices.Concat(found, m.datacenter(self), m.ignoresWAN(self))
 }
 
 // query reports whether a Serf agent answers a query by gossip.

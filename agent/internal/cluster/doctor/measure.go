@@ -188,8 +188,8 @@ func (e *memberTest) testSerf(ctx context.Context) {
 	})
 
 	tests.Go(func() {
-		start := time.Now()
 		for range 3 {
+			start := time.Now()
 			e.Sent++
 			if e.tester.Network.Ping(e.Name, e.Addr) {
 				e.UDPOut = Yes
@@ -197,7 +197,6 @@ func (e *memberTest) testSerf(ctx context.Context) {
 				e.RTT = time.Since(start)
 				return
 			}
-			start = time.Now()
 			e.Lost++
 		}
 	})
@@ -285,19 +284,12 @@ const (
 	testPacketWait = 100 * time.Millisecond
 )
 
-// findLostDirection finds the direction in which UDP packets are lost, for a member that answered no direct
-// request. This agent sends it a test packet, and asks through a third member whether a packet has
-// arrived. That request also makes the member send a test packet directly to this agent.
+// findLostDirection finds the direction in which UDP packets are lost, for a member that answered no
+// direct request. Both sides send each other a test packet, and a third member relays the result.
 func (e *memberTest) findLostDirection(ctx context.Context) {
-	relaysTried := 0
-	for _, relay := range e.tester.View().Members {
-		thirdMember := relay.Name != e.Name && relay.Name != e.tester.Self
-		canRelay := thirdMember && relay.Status == view.StatusAlive && relay.RunsGossip()
-		if !canRelay || relaysTried == maxRelays {
-			continue
-		}
-		relaysTried++
-
+	for _, relay := range e.chooseRelays() {
+		// The relayed request asks whether this agent's test packet has arrived. It also makes the
+		// member send its own test packet.
 		e.tester.SendTest(e.Name)
 		asked := time.Now()
 		r, err := e.tester.Ask(ctx, e.Name, []byte(e.tester.Self), peer.Options{
@@ -317,31 +309,51 @@ func (e *memberTest) findLostDirection(ctx context.Context) {
 			break // version 0.1.0 describes the relaying member instead of this agent
 		}
 
-		// The outward path works if the member has received a packet of this agent since the tests
-		// began. h.Heard is the age of the last such packet in milliseconds.
 		e.Via = relay.Name
-		e.UDPOut = No
-		e.UDPIn = No
-		everHeard := h.Heard != nil && *h.Heard >= 0
-		if everHeard && time.Duration(*h.Heard)*time.Millisecond <= time.Since(e.began) {
-			e.UDPOut = Yes
-		}
-
-		// The inward path works if the member's test packet arrives. That packet takes the direct way,
-		// but can still arrive after the relayed answer, so wait a moment.
-		select {
-		case <-time.After(testPacketWait):
-		case <-ctx.Done():
-		}
-		if e.heardSince(asked) {
-			e.UDPIn = Yes
-		}
+		e.checkTestPackets(ctx, h, asked)
 		return
 	}
 
 	// No relay brought an answer. If packets of the member arrive, the outward path is broken.
 	if e.heardSince(e.began) {
 		e.UDPOut = No
+		e.UDPIn = Yes
+	}
+}
+
+// chooseRelays returns up to maxRelays live gossip agents, other than this one and the tested member.
+func (e *memberTest) chooseRelays() (relays []*view.Member) {
+	for _, m := range e.tester.View().Members {
+		if len(relays) == maxRelays {
+			break
+		}
+		thirdMember := m.Name != e.Name && m.Name != e.tester.Self
+		if thirdMember && m.Status == view.StatusAlive && m.RunsGossip() {
+			relays = append(relays, m)
+		}
+	}
+	return relays
+}
+
+// checkTestPackets sets UDPOut and UDPIn by which test packets have arrived. h is the member's answer
+// to a relayed request, which was sent at the time asked.
+func (e *memberTest) checkTestPackets(ctx context.Context, h Health, asked time.Time) {
+	// The outward path works if the member has received a packet of this agent since the tests
+	// began. h.Heard is the age of the last such packet in milliseconds.
+	e.UDPOut = No
+	everHeard := h.Heard != nil && *h.Heard >= 0
+	if everHeard && time.Duration(*h.Heard)*time.Millisecond <= time.Since(e.began) {
+		e.UDPOut = Yes
+	}
+
+	// The inward path works if the member's test packet arrives. That packet takes the direct way,
+	// but can still arrive after the relayed answer, so wait a moment.
+	e.UDPIn = No
+	select {
+	case <-time.After(testPacketWait):
+	case <-ctx.Done():
+	}
+	if e.heardSince(asked) {
 		e.UDPIn = Yes
 	}
 }
@@ -426,24 +438,19 @@ func withSameLength(o peer.Options) peer.Options {
 // measureSizes finds the longest UDP packets that pass in each direction, and sets SizeOut and SizeIn. It
 // tries PacketSizes from the longest down, so the first success in a direction is its result.
 func (e *memberTest) measureSizes(ctx context.Context) {
-	udpOut := e.UDPOut == Yes
-	udpIn := e.UDPIn == Yes
-	tcpOut := e.TCPOut == Yes
+	// To measure the inward direction, a request must reach the member by UDP or TCP.
+	needOut := e.UDPOut == Yes
+	needIn := e.UDPIn == Yes && (e.UDPOut == Yes || e.TCPOut == Yes)
 
-	// These directions still need a result. The inward one requires a request by UDP or TCP.
-	needOut := udpOut
-	needIn := udpIn && (udpOut || tcpOut)
-	if !needOut && !needIn {
-		return
-	}
-
-	e.SizeTried = true
 	for _, size := range PacketSizes {
+		if !needOut && !needIn {
+			return
+		}
+		e.SizeTried = true
 		padded := peer.Options{Length: size - e.tester.Network.PacketOverhead(), Tries: 2, Wait: sizeWait}
 
-		// Both directions at once: a long request with a long answer.
-		noResultYet := e.SizeOut == 0 && e.SizeIn == 0
-		if udpOut && udpIn && noResultYet {
+		// A long request with a long answer proves both directions at once.
+		if needOut && needIn {
 			if _, err := e.ask(ctx, withSameLength(padded)); err == nil {
 				e.SizeOut = size
 				e.SizeIn = size
@@ -451,33 +458,38 @@ func (e *memberTest) measureSizes(ctx context.Context) {
 			}
 		}
 
-		// Outward: a long request with an ordinary answer, by TCP if UDP does not come back.
 		if needOut {
-			outward := padded
-			outward.AnswerByStream = !udpIn
-			_, err := e.ask(ctx, outward)
-			switch {
-			case err == nil:
-				e.SizeOut = size
-				needOut = false
-			case !errors.Is(err, peer.ErrNoAnswer):
-				e.SizeError = err.Error()
-			}
+			e.trySizeOut(ctx, size, padded)
+			needOut = e.SizeOut == 0
 		}
+		if needIn {
+			e.trySizeIn(ctx, size, padded)
+			needIn = e.SizeIn == 0
+		}
+	}
+}
 
-		// Inward: a request by TCP with a long answer by UDP. If TCP is blocked, the request goes by
-		// UDP, once this size is known to pass outward.
-		if needIn && (tcpOut || size <= e.SizeOut) {
-			inward := withSameLength(padded)
-			inward.ByStream = tcpOut
-			if _, err := e.ask(ctx, inward); err == nil {
-				e.SizeIn = size
-				needIn = false
-			}
-		}
+// trySizeOut sends a UDP request that is padded to size, and sets SizeOut if it is answered. If the
+// member's UDP packets are not known to arrive, it asks for the answer by TCP.
+func (e *memberTest) trySizeOut(ctx context.Context, size int, padded peer.Options) {
+	padded.AnswerByStream = e.UDPIn != Yes
+	_, err := e.ask(ctx, padded)
+	switch {
+	case err == nil:
+		e.SizeOut = size
+	case !errors.Is(err, peer.ErrNoAnswer):
+		e.SizeError = err.Error()
+	}
+}
 
-		if !needOut && !needIn {
-			return
-		}
+// trySizeIn asks for a UDP answer of the given size, and sets SizeIn if it arrives. The request must
+// be as long as the answer, so it goes by TCP if possible.
+func (e *memberTest) trySizeIn(ctx context.Context, size int, padded peer.Options) {
+	padded.ByStream = e.TCPOut == Yes
+	if !padded.ByStream && size > e.SizeOut {
+		return // such a long request would not reach the member by UDP
+	}
+	if _, err := e.ask(ctx, withSameLength(padded)); err == nil {
+		e.SizeIn = size
 	}
 }

@@ -23,27 +23,31 @@ func (l *Local) seeds() (found []api.Finding) {
 		found = append(found, l.refusedPeer())
 	}
 
-	// l.Seeds has the seeds that answer, but refuse this agent or have other members. That is always a
-	// fault. If there is such a seed, the seeds that do not answer are not reported.
+	if len(l.Seeds) == 0 {
+		return append(found, l.deadSeeds()...)
+	}
+
+	// The seeds in l.Seeds answer, but refuse this agent or have other members. That is always a
+	// fault, and is reported instead of any dead seeds.
 	for _, s := range l.Seeds {
 		found = append(found, s.finding(l))
 	}
-	if len(l.Seeds) > 0 {
-		return found
-	}
+	return found
+}
 
-	// An agent that is ready in a cluster needs no seed, so a dead one is only a note.
+// deadSeeds returns a finding if some seeds have never answered, or if all seeds have stopped. Its
+// level depends on how much this agent needs its seeds.
+func (l *Local) deadSeeds() (found []api.Finding) {
 	level := api.LevelWarn
-	readyInCluster := l.Alive > 1 && l.Distrust == "" && l.Unready == ""
-	if readyInCluster {
-		level = api.LevelOK
+	switch {
+	case l.Distrust != "" && len(l.SilentSeeds) > 0:
+		level = api.LevelFault // the agent does not trust its member list, so it needs its seeds
+	case l.Distrust == "" && l.Unready == "" && l.Alive > 1:
+		level = api.LevelOK // the agent is ready in a cluster, so it needs no seed
 	}
 
 	switch {
 	case len(l.SilentSeeds) > 0:
-		if l.Distrust != "" { // the agent lacks a member list that it trusts, so it needs its seeds
-			level = api.LevelFault
-		}
 		found = append(found, api.Finding{
 			Check: checkSeeds,
 			Level: level,

@@ -166,9 +166,7 @@ func (m *member) last() time.Time {
 const maxCycle = 4
 
 // add appends an entry. If a recent entry is equal, it raises that entry's count instead, so that a
-// lasting fault does not fill the history. Normally it looks only at the newest entry. Some kinds
-// repeat in cycles such as A, B, A, B. For these, it looks back up to maxCycle entries, and stops at
-// the first entry whose kind does not repeat.
+// lasting fault does not fill the history.
 func (m *member) add(e api.WhyEntry) {
 	if len(e.Text) > maxText {
 		e.Text = strings.ToValidUTF8(e.Text[:maxText], "") + "…"
@@ -176,22 +174,32 @@ func (m *member) add(e api.WhyEntry) {
 	e.Count = 1
 	e.Last = e.Time
 
-	for i := len(m.entries) - 1; i >= max(0, len(m.entries)-maxCycle); i-- {
-		recent := &m.entries[i]
-		if recent.Kind == e.Kind && recent.Text == e.Text && recent.LTime == e.LTime {
-			recent.Count++
-			recent.Last = e.Time
-			return
-		}
-		if !repeats(e.Kind) || !repeats(recent.Kind) {
-			break
-		}
+	if earlier := m.findRepeated(e); earlier != nil {
+		earlier.Count++
+		earlier.Last = e.Time
+		return
 	}
 
 	if len(m.entries) >= PerMember {
 		m.evict()
 	}
 	m.entries = append(m.entries, e)
+}
+
+// findRepeated returns the recent entry that e repeats, or nil. Normally only the newest entry
+// counts. But some kinds come in cycles such as A, B, A, B. If e is of such a kind, the search goes
+// back past other entries of these kinds, and looks at up to maxCycle entries.
+func (m *member) findRepeated(e api.WhyEntry) *api.WhyEntry {
+	for i := len(m.entries) - 1; i >= max(0, len(m.entries)-maxCycle); i-- {
+		recent := &m.entries[i]
+		if recent.Kind == e.Kind && recent.Text == e.Text && recent.LTime == e.LTime {
+			return recent
+		}
+		if !repeats(e.Kind) || !repeats(recent.Kind) {
+			break
+		}
+	}
+	return nil
 }
 
 // evict removes one entry: the oldest repeating event in the older half, or else the oldest entry.

@@ -49,11 +49,24 @@ func AskAll[M any](
 	start := time.Now()
 	done := make([]bool, len(members))
 	slots := make(chan struct{}, cmp.Or(s.AtOnce, inFlight))
-	var enoughMu sync.Mutex   // serializes the calls of s.Enough
-	var hasEnough atomic.Bool // s.Enough has ended the survey
 
-	// attempt asks member i once. try counts its attempts from 0. A member has no slot during its
-	// pauses, or slow members would keep the others from being asked.
+	// After each member that is done, s.Enough may end the whole survey early.
+	var enoughMu sync.Mutex // serializes the calls of s.Enough
+	var hasEnough atomic.Bool
+	stopIfEnough := func(i int) {
+		enoughMu.Lock()
+		defer enoughMu.Unlock()
+		if !done[i] || s.Enough == nil || hasEnough.Load() {
+			return
+		}
+		if s.Enough(i) {
+			hasEnough.Store(true)
+			cancel()
+		}
+	}
+
+	// attempt asks member i once. try counts its attempts from 0. It frees its slot before the pause
+	// that follows, so that slow members do not keep the others from being asked.
 	attempt := func(i, try int) {
 		slots <- struct{}{}
 		defer func() { <-slots }()
@@ -64,17 +77,7 @@ func AskAll[M any](
 			return // only the first attempt also runs after the end of ctx
 		}
 		done[i] = ask(ctx, i, members[i])
-
-		// After each member that is done, s.Enough may end the whole survey early.
-		enoughMu.Lock()
-		defer enoughMu.Unlock()
-		if !done[i] || s.Enough == nil || hasEnough.Load() {
-			return
-		}
-		if s.Enough(i) {
-			hasEnough.Store(true)
-			cancel()
-		}
+		stopIfEnough(i)
 	}
 
 	var asking sync.WaitGroup

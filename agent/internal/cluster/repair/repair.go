@@ -112,42 +112,48 @@ func decodeQuestion(b []byte) (q question, err error) {
 
 // Answer answers another member that looks for user events which it has missed. The question in body
 // splits a range of Lamport times into parts, and has a digest of that member's events in each part.
-// The answer has at most room bytes, unless a single event needs more. differs is the range in which
-// the other member may in turn have events that this agent lacks.
 //
-// The answer begins with a bit for each part in which this agent may have events that the other
-// member lacks, and with clock, the time of the next event as far as this agent knows. If the parts
-// are single times, the events of these times follow.
-func Answer(log Log, clock lamport.Time, body []byte, room int) (answer []byte, differs Range, err error) {
+// The answer marks the parts in which this agent has events to offer. It also has clock, the time of
+// the next event as far as this agent knows. If the parts are single times, their events follow. The
+// answer has at most room bytes, unless a single event needs more.
+//
+// The question can also show that this agent may have missed events. toFetch is their range.
+func Answer(log Log, clock lamport.Time, body []byte, room int) (answer []byte, toFetch Range, err error) {
 	q, err := decodeQuestion(body)
 	if err != nil {
 		return nil, Range{}, err
 	}
+	toOffer, toFetch := q.compare(log)
 
-	// Compare the parts. The digest 0 means that a side has no event there to offer.
-	var bits uint32
+	answer = binary.BigEndian.AppendUint32(nil, toOffer)
+	answer = binary.AppendUvarint(answer, uint64(clock))
+	if q.width() > 1 {
+		return answer, toFetch, nil // the other member asks again about each marked part
+	}
+	return appendEvents(answer, log, q, toOffer, room), toFetch, nil
+}
+
+// compare finds the parts whose digests differ between the question and this agent's log. toOffer has
+// a bit for each such part in which this agent has events. toFetch spans all such parts in which the
+// asking member has events.
+func (q question) compare(log Log) (toOffer uint32, toFetch Range) {
+	const noEvents = 0 // the digest of an empty part
 	for i, local := range log.digests(q.Range) {
 		remote := q.digests[i]
 		if local == remote {
 			continue
 		}
-		if remote != 0 {
-			if differs.Empty() {
-				differs.From = q.part(i).From
+		if local != noEvents {
+			toOffer |= 1 << i
+		}
+		if remote != noEvents {
+			if toFetch.Empty() {
+				toFetch.From = q.part(i).From
 			}
-			differs.To = q.part(i).To
-		}
-		if local != 0 {
-			bits |= 1 << i
+			toFetch.To = q.part(i).To
 		}
 	}
-
-	answer = binary.BigEndian.AppendUint32(nil, bits)
-	answer = binary.AppendUvarint(answer, uint64(clock))
-	if q.width() > 1 {
-		return answer, differs, nil // the other member asks again about each marked part
-	}
-	return appendEvents(answer, log, q, bits, room), differs, nil
+	return toOffer, toFetch
 }
 
 // appendEvents completes the answer to a question whose parts are single times. bits marks the
@@ -220,47 +226,21 @@ type fetcher struct {
 }
 
 // fetch gets the events of a range that this agent may lack. For a wide range, the answer only marks
-// the parts that differ, and fetch calls itself for each. If the parts are single times, the answer
-// has events, and fetch asks until it has all of them.
+// the parts that differ, and each of them is fetched in turn. For a narrow range, whose parts are
+// single times, the answer has events, and fetch asks until it has all of them.
 func (f *fetcher) fetch(r Range) error {
-	skip := 0
+	skip := 0 // how many events of the time r.From the earlier answers had
 	for !r.Empty() {
-		f.questionsLeft--
-		if f.questionsLeft < 0 {
-			return errors.New("too many user events differ for one comparison")
-		}
-		q := question{Range: r, skip: skip, digests: f.log.digests(r)}
-		answer, err := f.ask(q.encode())
+		marked, events, err := f.askAbout(r, skip)
 		if err != nil {
 			return err
 		}
-
-		// Each answer begins with 32 bits that mark parts, and the member's clock.
-		if len(answer) < 4 {
-			return errDamaged
-		}
-		clock, n := binary.Uvarint(answer[4:])
-		if n <= 0 {
-			return errDamaged
-		}
-		f.clock = max(f.clock, lamport.Time(clock))
-		bits := binary.BigEndian.Uint32(answer)
-		rest := answer[4+n:]
-
 		if r.width() > 1 {
-			for i := range parts {
-				if bits&(1<<i) == 0 {
-					continue
-				}
-				if err := f.fetch(r.part(i)); err != nil {
-					return err
-				}
-			}
-			return nil
+			return f.fetchParts(r, marked)
 		}
 
 		// Take the events, and continue where the answer has stopped.
-		next, nextSkip, raw, err := decodeEvents(rest, r)
+		next, nextSkip, raw, err := decodeEvents(events, r)
 		if err != nil {
 			return err
 		}
@@ -271,6 +251,44 @@ func (f *fetcher) fetch(r Range) error {
 		skip = nextSkip
 	}
 	return nil
+}
+
+// fetchParts fetches each part of r whose bit is set in marked.
+func (f *fetcher) fetchParts(r Range, marked uint32) error {
+	for i := range parts {
+		if marked&(1<<i) == 0 {
+			continue
+		}
+		if err := f.fetch(r.part(i)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// askAbout sends one question about r, and notes the member's clock. marked has a bit for each part
+// in which the member offers events. events is the end of the answer, for decodeEvents.
+func (f *fetcher) askAbout(r Range, skip int) (marked uint32, events []byte, err error) {
+	f.questionsLeft--
+	if f.questionsLeft < 0 {
+		return 0, nil, errors.New("too many user events differ for one comparison")
+	}
+	q := question{Range: r, skip: skip, digests: f.log.digests(r)}
+	answer, err := f.ask(q.encode())
+	if err != nil {
+		return 0, nil, err
+	}
+
+	// Each answer begins with 32 bits that mark parts, and the member's clock.
+	if len(answer) < 4 {
+		return 0, nil, errDamaged
+	}
+	clock, n := binary.Uvarint(answer[4:])
+	if n <= 0 {
+		return 0, nil, errDamaged
+	}
+	f.clock = max(f.clock, lamport.Time(clock))
+	return binary.BigEndian.Uint32(answer), answer[4+n:], nil
 }
 
 // decodeEvents decodes what appendEvents has added to the answer about r. The next question must

@@ -246,12 +246,15 @@ func (s *state) replay(line string, rejoin bool) bool {
 		s.joined = true
 		return true
 	}
-	key, value, found := strings.Cut(line, ": ")
-	if key == afterLeaveKey {
+	if key, value, _ := strings.Cut(line, ": "); key == afterLeaveKey {
 		return replayClock(&s.eventClockBeforeLeave, value)
 	}
+	return s.replaySerf(line, rejoin)
+}
 
-	// The other lines are in Serf's format.
+// replaySerf applies a line in Serf's format, and returns false if it does not recognize the line.
+// With rejoin, a leave does not clear the state.
+func (s *state) replaySerf(line string, rejoin bool) bool {
 	switch {
 	case line == "" || strings.HasPrefix(line, "#") || strings.HasPrefix(line, "coordinate:"):
 		return true // valid, but not used
@@ -263,10 +266,12 @@ func (s *state) replay(line string, rejoin bool) bool {
 		s.forget()
 		s.left = true
 		return true
-	case !found:
-		return false
 	}
 
+	key, value, found := strings.Cut(line, ": ")
+	if !found {
+		return false
+	}
 	switch key {
 	case "alive":
 		// The value is "NAME ADDRESS", and the name may contain spaces.

@@ -33,48 +33,64 @@ func (s *State) holdEarly(m *wire.UserEvent, raw []byte) bool {
 	return true
 }
 
-// skipOldEvents decides which user events from before an exchange of state are ignored, by raising
-// s.events.min. pp is the state of the peer. All its events are skipped if requested is set.
+// skipOldEvents decides whether to ignore the user events from before an exchange of state. pp is
+// the state of the peer. Its events are always skipped if requested is set.
 //
-// With Config.SkipOldEvents, the first exchange of a run also skips them, so that a new host does
-// not run old deployments. The exceptions are a replay, and an agent that returns to the cluster of
-// its previous run, which must get the events that it has missed.
+// With Config.SkipOldEvents, the first exchange of a run can also skip them, so that a new host does
+// not run old deployments. That does not apply if the user has asked for a replay.
 func (s *State) skipOldEvents(pp *wire.PushPull, requested bool) {
-	skip := requested
-	firstExchange := s.cfg.SkipOldEvents && !s.clocks.synced
-	if firstExchange && !s.firstJoin.replay {
-		moved := s.movedToOtherStore(pp)
-		skip = requested || moved || !s.resumesPreviousRun(pp)
-
-		// Normally, events before the peer's Lamport clock are old. That does not work if the peer has
-		// seen no events, or if this host has moved to another cluster, because the peer may have
-		// moved with it. Then the wall-clock time at which an event was sent decides.
-		peerHasNoEvents := pp.EventLTime <= 1
-		if moved || (skip && peerHasNoEvents) {
-			s.skipSentBefore = s.now
-		}
-
-		// If the peer still lists this agent, it is of the cluster that this agent has left. The peer
-		// may lack events that this agent handled before that leave, so skip those as well.
-		lastHandled := s.firstJoin.previousRun.EventBeforeLeave
-		if lastHandled > 0 && s.listedIn(pp) {
-			if plausible := s.witness(&s.clocks.event, lastHandled); plausible {
-				s.events.min = max(s.events.min, successor(lastHandled))
-			}
-		}
-	}
-
-	if skip {
-		// Skip all events before the peer's clock. The local clock has already caught up with it,
-		// unless the peer's clock was rejected as implausible. The local clock is then the limit.
-		firstNew := min(pp.EventLTime, s.clocks.event.Time())
-		s.events.min = max(s.events.min, firstNew)
+	firstExchange := !s.clocks.synced
+	switch {
+	case s.cfg.SkipOldEvents && firstExchange && !s.firstJoin.replay:
+		s.skipAtFirstExchange(pp, requested)
+	case requested:
+		s.skipEventsOfPeer(pp)
 	}
 
 	// Report the decision, so that later runs ignore the same events.
-	if s.cfg.SkipOldEvents && (firstExchange || skip) {
+	if s.cfg.SkipOldEvents && (firstExchange || requested) {
 		s.emit(EventsSkipped{UpTo: max(s.events.min, 1) - 1})
 	}
+}
+
+// skipAtFirstExchange skips the events from before this agent joined. An agent that returns to the
+// cluster of its previous run must get the events that it has missed, so it skips them only if
+// requested is set.
+func (s *State) skipAtFirstExchange(pp *wire.PushPull, requested bool) {
+	moved := s.movedToOtherStore(pp)
+	wantsMissedEvents := !requested && !moved && s.resumesPreviousRun(pp)
+
+	s.skipHandledBeforeLeave(pp)
+	if wantsMissedEvents {
+		return
+	}
+	s.skipEventsOfPeer(pp)
+
+	// The peer's Lamport clock may be behind that of the cluster: the peer may have seen no events
+	// yet, or may have moved here together with this host. Then also skip by wall-clock time.
+	peerHasNoEvents := pp.EventLTime <= 1
+	if peerHasNoEvents || moved {
+		s.skipSentBefore = s.now
+	}
+}
+
+// skipHandledBeforeLeave is for an agent that has left a cluster, and meets a peer that still lists
+// it. It skips the events that the agent handled before its leave, even if the peer lacks them.
+func (s *State) skipHandledBeforeLeave(pp *wire.PushPull) {
+	lastHandled := s.firstJoin.previousRun.EventBeforeLeave
+	if lastHandled == 0 || !s.listedIn(pp) {
+		return
+	}
+	if plausible := s.witness(&s.clocks.event, lastHandled); plausible {
+		s.events.min = max(s.events.min, successor(lastHandled))
+	}
+}
+
+// skipEventsOfPeer skips all events before the peer's clock. If that clock was rejected as
+// implausible, the local clock is still behind it, and is the limit instead.
+func (s *State) skipEventsOfPeer(pp *wire.PushPull) {
+	firstNew := min(pp.EventLTime, s.clocks.event.Time())
+	s.events.min = max(s.events.min, firstNew)
 }
 
 // movedToOtherStore reports whether this host has moved to another cluster: it has new seeds, so it
@@ -129,11 +145,18 @@ func (s *State) resumesPreviousRun(pp *wire.PushPull) bool {
 	if last.Private && !last.Left && peerHasNewerIntent {
 		return false
 	}
+	return s.inPreviousCluster(pp)
+}
+
+// inPreviousCluster reports whether the peer with the state pp is in the cluster of this agent's
+// previous run. It judges by the members that the previous run has saved.
+func (s *State) inPreviousCluster(pp *wire.PushPull) bool {
+	saved := s.firstJoin.previousRun.Members
 
 	// Count the saved members that the peer knows, and those that are alive at their old address.
 	knownToPeer := 0
 	stillAlive := 0
-	for name, addr := range last.Members {
+	for name, addr := range saved {
 		if _, listed := pp.StatusLTimes[name]; listed || slices.Contains(pp.Absent, name) {
 			knownToPeer++
 		}
@@ -145,7 +168,7 @@ func (s *State) resumesPreviousRun(pp *wire.PushPull) bool {
 	// The peer may list this host from an earlier run, although its last run was in another
 	// cluster. So the peer must also know at least half of the saved members.
 	_, listsThisAgent := pp.StatusLTimes[s.name]
-	if listsThisAgent && 2*knownToPeer >= len(last.Members) {
+	if listsThisAgent && 2*knownToPeer >= len(saved) {
 		return true
 	}
 

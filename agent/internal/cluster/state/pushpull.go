@@ -13,12 +13,6 @@ import (
 // LocalState returns this agent's half of a push/pull. Unlike Serf, which sends the whole ring of
 // user events, it leaves out empty slots; receivers accept any length (reference 1.5).
 func (s *State) LocalState() *wire.PushPull {
-	// Joining informs the peer that this agent does not know its cluster yet. Either the agent has new
-	// seeds, and holds back the members of its last run because it may have moved. Or its last run
-	// ended with a leave, and it has seeds but no absent members to look for.
-	onlySeedsAfterLeave := s.cfg.HasSeeds && s.firstJoin.previousRun.Left && len(s.absent) == 0
-	joining := s.withheld || onlySeedsAfterLeave
-
 	pp := &wire.PushPull{
 		LTime:        s.clocks.member.Time(),
 		StatusLTimes: make(map[string]lamport.Time, len(s.members.sorted)),
@@ -28,13 +22,14 @@ func (s *State) LocalState() *wire.PushPull {
 		QueryLTime:   s.clocks.query.Time(),
 		Absent:       slices.Sorted(maps.Keys(s.absent)),
 		Disowned:     s.disowned(),
-		Joining:      joining,
+		Joining:      s.looksForCluster(),
 	}
 
 	for _, m := range s.members.sorted {
 		t := s.members.byName[m.Name].statusTime
-		// The peer reads each time as that of a join. With the time of the leave, as Serf sends it, the
-		// peer would drop the leave intent as a duplicate, and then mark the member as failed.
+		// The peer reads each time as that of a join. So for a leaving member, send a time just before
+		// its leave. Serf sends the time of the leave itself, which makes the peer drop the leave
+		// intent as a duplicate, and later mark the member as failed.
 		if m.Status == view.StatusLeaving && t > 0 {
 			t--
 		}
@@ -46,6 +41,15 @@ func (s *State) LocalState() *wire.PushPull {
 		pp.StatusLTimes[name] = s.tombstones[name].statusTime
 	}
 	return pp
+}
+
+// looksForCluster reports whether this agent relies on its seeds to learn which cluster it is in.
+func (s *State) looksForCluster() bool {
+	if s.withheld {
+		return true // it has new seeds and may have moved, so it holds back its saved members
+	}
+	// Its last run ended with a leave, and it has no earlier members to look for.
+	return s.cfg.HasSeeds && s.firstJoin.previousRun.Left && len(s.absent) == 0
 }
 
 // leftMembers returns the members that a push/pull lists as left.

@@ -409,9 +409,9 @@ func (r *Runner) invoke(command string, e event.Event) (lastOutput string, err e
 		r.cfg.Ran(command, time.Since(start), err)
 	}
 
-	// Reading the output can wait for a program that the script has left in the background. That
-	// delays other handlers, so wait only if the output is needed for a response or an error.
-	// Follow then discards what such a program prints later.
+	// A script can leave a program in the background that keeps its output open. readOutput then has
+	// to wait, which would delay other handlers. So it runs in a goroutine, unless a response or an
+	// error needs the output. Follow discards what such a program prints later.
 	query, _ := e.(*event.Query)
 	var output []byte
 	switch {
@@ -439,8 +439,13 @@ func (r *Runner) invoke(command string, e event.Event) (lastOutput string, err e
 	if query == nil || len(output) == 0 || query.Respond == nil {
 		return "", nil
 	}
+	return r.respond(query, output)
+}
+
+// respond sends the output of a script as the response to a query, and returns its last line.
+func (r *Runner) respond(query *event.Query, output []byte) (lastOutput string, err error) {
 	if err := query.Respond(output); err != nil {
-		r.cfg.Logger.Warn("Failed to respond to query '" + e.String() + "': " + err.Error())
+		r.cfg.Logger.Warn("Failed to respond to query '" + query.String() + "': " + err.Error())
 		cause := cmp.Or(errors.Unwrap(err), err) // without Serf's prefix, if it has one
 		return "", fmt.Errorf("%w: %w", errUnsent, cause)
 	}

@@ -172,17 +172,10 @@ func (w *worker) loop() {
 		for i, command := range j.commands {
 			// Wait if Config.Concurrency limits the scripts that run at a time.
 			release := r.slots.acquire(r.stopped)
-			r.mu.Lock()
-			if r.stopped.Err() != nil {
-				// The runner has stopped, so no further script may start.
-				w.drop()
-				r.mu.Unlock()
+			if allowed := w.beginCommand(command, j.commands[i+1:]); !allowed {
 				release()
 				break
 			}
-			w.running = command
-			w.rest.commands = j.commands[i+1:]
-			r.mu.Unlock()
 
 			stopReporting := w.reportSlow(command)
 			r.execute(command, j.event)
@@ -194,6 +187,20 @@ func (w *worker) loop() {
 		w.running = ""
 		r.mu.Unlock()
 	}
+}
+
+// beginCommand records which command of the current job runs, and which ones follow it. If the runner
+// has stopped, no script may start: it then drops all waiting work, and returns false.
+func (w *worker) beginCommand(command string, following []string) bool {
+	w.runner.mu.Lock()
+	defer w.runner.mu.Unlock()
+	if w.runner.stopped.Err() != nil {
+		w.drop()
+		return false
+	}
+	w.running = command
+	w.rest.commands = following
+	return true
 }
 
 // next waits for a job, and makes it the current one. It returns false if the worker is closed and

@@ -76,33 +76,40 @@ func (c *Codec) share(b []byte) string {
 // differs.
 func (c *Codec) Object(fields func(*Codec)) {
 	outer := c.fields // the count of the enclosing map
-
 	if c.writing {
-		// The number of fields is known only afterwards. Write the header of an empty map, and
-		// correct it then. From 16 fields on, the length needs two bytes of its own.
-		start := len(c.buf)
-		c.fields = 0
-		c.buf = append(c.buf, emptyMapByte)
-		fields(c)
-		if c.fields < 16 {
-			c.buf[start] |= byte(c.fields)
-		} else {
-			c.buf[start] = formatMap16
-			length := binary.BigEndian.AppendUint16(nil, uint16(c.fields))
-			c.buf = slices.Insert(c.buf, start+1, length...)
-		}
-		c.fields = outer
-		return
+		c.writeObject(fields)
+	} else {
+		c.readObject(fields)
 	}
+	c.fields = outer
+}
 
+// writeObject encodes a map. Meanwhile, c.fields counts the fields that were written.
+func (c *Codec) writeObject(fields func(*Codec)) {
+	// The number of fields is known only afterwards. Write the header of an empty map, and
+	// correct it then. From 16 fields on, the length needs two bytes of its own.
+	start := len(c.buf)
+	c.fields = 0
+	c.buf = append(c.buf, emptyMapByte)
+	fields(c)
+	if c.fields < 16 {
+		c.buf[start] |= byte(c.fields)
+	} else {
+		c.buf[start] = formatMap16
+		length := binary.BigEndian.AppendUint16(nil, uint16(c.fields))
+		c.buf = slices.Insert(c.buf, start+1, length...)
+	}
+}
+
+// readObject decodes a map. Meanwhile, c.fields counts the fields that remain.
+func (c *Codec) readObject(fields func(*Codec)) {
 	c.fields = c.mapLen()
 	if c.fields > 0 {
 		c.nextKey()
 	}
 
-	// c.fields counts the fields that remain, and Field lowers it for each one that it decodes. One
-	// call of fields decodes those that come in the expected order. If it decodes none, the current
-	// key is unknown, and its value is skipped.
+	// One call of fields decodes the keys that come in the expected order. If it decodes none, the
+	// current key is unknown, and its value is skipped.
 	for c.fields > 0 && c.err == nil {
 		before := c.fields
 		fields(c)
@@ -111,7 +118,6 @@ func (c *Codec) Object(fields func(*Codec)) {
 			c.nextField()
 		}
 	}
-	c.fields = outer
 }
 
 // nextField counts a field as decoded, and reads the key of the next one, if there is one.
