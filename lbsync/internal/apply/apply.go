@@ -261,31 +261,39 @@ func (p *pass) readBalancer(ctx context.Context) {
 
 // findLoaded returns what the running process has loaded, or the zero value if that is unknown.
 func (p *pass) findLoaded() loaded {
-	rec := p.record
-	switch {
-	case p.readErr == nil && p.actual.Instance != rec.Instance:
-		// The process is not the recorded one. If it started after the files were written, it has
-		// loaded them. Without its start time, that is certain only if the recorded process, or
-		// the absence of any, was still seen after the write.
-		startedAfterWrite := rec.SeenAfterWrite
-		if !p.actual.Started.IsZero() {
-			startedAfterWrite = !rec.WroteAt.IsZero() && p.actual.Started.After(rec.WroteAt)
-		}
-		if p.actual.Instance == "" || !startedAfterWrite {
-			return loaded{}
-		}
-
-		// Written has more than one hash if it is uncertain which files were in place.
-		filesAsWritten := len(rec.Written) == 1 && hashAll(p.old) == rec.Written[0]
-		if !filesAsWritten {
-			return loaded{}
-		}
-		return loaded{bytes: rec.Written[0], structure: rec.Structure}
-	case errors.Is(p.readErr, reload.ErrNotRunning):
+	if errors.Is(p.readErr, reload.ErrNotRunning) {
 		return loaded{}
-	default: // the same process, or one that could not be read
+	}
+
+	// The record stays valid until another process is seen.
+	rec := p.record
+	newProcess := p.readErr == nil && p.actual.Instance != rec.Instance
+	if !newProcess {
 		return loaded{bytes: rec.Loaded, structure: rec.LoadedStructure}
 	}
+
+	// A new process has loaded the written files only if it started after the write.
+	if p.actual.Instance == "" || !p.startedAfterWrite() {
+		return loaded{}
+	}
+
+	// Written has more than one hash if it is uncertain which files were in place.
+	filesAsWritten := len(rec.Written) == 1 && hashAll(p.old) == rec.Written[0]
+	if !filesAsWritten {
+		return loaded{}
+	}
+	return loaded{bytes: rec.Written[0], structure: rec.Structure}
+}
+
+// startedAfterWrite reports whether a new process of the load balancer has certainly started after
+// the files were written.
+func (p *pass) startedAfterWrite() bool {
+	if p.actual.Started.IsZero() {
+		// Its start time is unknown. But if an earlier pass read the load balancer after the write,
+		// that pass would have recorded this process, had it been running already.
+		return p.record.SeenAfterWrite
+	}
+	return !p.record.WroteAt.IsZero() && p.actual.Started.After(p.record.WroteAt)
 }
 
 // structure returns the hash of those parts of the new files that only a reload can apply.
@@ -368,17 +376,16 @@ func (p *pass) converge(ctx context.Context, permission Permission) error {
 
 	switch {
 	case need.Due() && traits.Reloads:
-		// A successful reload also applies what has failed at runtime, so runtimeErr is dropped
-		// then.
-		if err := p.reload(ctx, permission, need); err != nil {
-			var postponed *reload.WaitError
-			if errors.As(err, &postponed) {
-				p.result.Waits = postponed.Why
-				p.result.Again = postponed.Again
-				return runtimeErr
-			}
+		err := p.reload(ctx, permission, need)
+		if postponed, ok := errors.AsType[*reload.WaitError](err); ok {
+			p.result.Waits = postponed.Why
+			p.result.Again = postponed.Again
+			return runtimeErr
+		}
+		if err != nil {
 			return errors.Join(runtimeErr, err)
 		}
+		// The reload has also applied any change that failed at runtime, so runtimeErr is dropped.
 	case need.Due() && traits.Runtime: // no way to reload is configured
 		err := fmt.Errorf("a reload is required because %s; add a reload block", need.Text)
 		return errors.Join(runtimeErr, p.updater.fail(StageReload, err))
@@ -428,9 +435,9 @@ const maxPlans = 10
 // A failed command does not end it, because each plan starts from the actual state. If the same
 // plan comes up again, it is tried once more before applyPlans gives up.
 func (p *pass) applyPlans(ctx context.Context) (adapter.Plan, error) {
-	var err error // of the last plan that was sent
-	last := ""    // the commands of that plan
-	repeated := 0
+	var lastCommands string // of the last plan that was sent
+	var lastErr error       // from sending them
+	timesSent := 0          // how often in a row they were sent
 	for range maxPlans {
 		plan := p.updater.adapter.Plan(p.pools, p.actual)
 		p.reportRemains(plan)
@@ -438,17 +445,16 @@ func (p *pass) applyPlans(ctx context.Context) (adapter.Plan, error) {
 			return plan, nil
 		}
 
-		if text := joinCommands(plan.Commands); text != last {
-			last = text
-			repeated = 0
-		} else {
-			repeated++
+		if commands := joinCommands(plan.Commands); commands != lastCommands {
+			lastCommands = commands
+			timesSent = 0
 		}
-		if repeated > 1 {
+		if timesSent == 2 {
 			break
 		}
+		timesSent++
 
-		err = p.updater.adapter.Apply(ctx, plan.Commands, func(c adapter.Command, err error) {
+		lastErr = p.updater.adapter.Apply(ctx, plan.Commands, func(c adapter.Command, err error) {
 			p.result.Commands = append(p.result.Commands, Done{c, err})
 		})
 		p.readBalancer(ctx)
@@ -457,10 +463,10 @@ func (p *pass) applyPlans(ctx context.Context) (adapter.Plan, error) {
 		}
 	}
 
-	if err == nil {
-		err = fmt.Errorf("commands succeed but have no effect: %s", last)
+	if lastErr != nil {
+		return adapter.Plan{}, lastErr
 	}
-	return adapter.Plan{}, err
+	return adapter.Plan{}, fmt.Errorf("commands succeed but have no effect: %s", lastCommands)
 }
 
 func joinCommands(commands []adapter.Command) string {

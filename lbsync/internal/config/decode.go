@@ -322,20 +322,19 @@ func (b block) socket(name, s string) (string, bool) {
 	host, port, err := net.SplitHostPort(address)
 	hasPort := err == nil && isPort(port)
 
-	switch {
-	case !hasFamily:
-		isPath := !hasPort || strings.Contains(address, "/")
-		if isPath {
-			return b.absolute(name, address), true
-		}
-	case family == "unix" && address != "":
+	plainPath := !hasFamily && (!hasPort || strings.Contains(address, "/"))
+	unixPath := hasFamily && family == "unix" && address != ""
+	if plainPath || unixPath {
 		return b.absolute(name, address), true
-	case !hasPort || !slices.Contains([]string{"ipv4", "ipv6", "tcp", "tcp4", "tcp6"}, family):
+	}
+
+	isTCP := !hasFamily || slices.Contains([]string{"ipv4", "ipv6", "tcp", "tcp4", "tcp6"}, family)
+	if !isTCP || !hasPort {
 		b.fault(name, "%s is %q; want the path of a socket, or host:port", name, s)
 		return "", false
 	}
 
-	// What remains is a TCP address. Without a host, or with "*", connect to loopback.
+	// If HAProxy listens on all addresses, connect to loopback.
 	if host == "" || host == "*" {
 		host = "127.0.0.1"
 	}

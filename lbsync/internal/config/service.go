@@ -133,30 +133,21 @@ func (d *decoder) selection(blk *hcl.Block, spec *desired.Spec) {
 
 // setDefaultsFromTargets sets the defaults of failed_grace and drain.timeout. In a pool of
 // twemproxy, a missing server costs cache misses, and moving its keys costs more. So these pools
-// keep servers for longer. It also records how the targets use each service, in Spec.Ring, Redis
-// and TCP.
+// keep servers for longer.
 func (cfg *Config) setDefaultsFromTargets() {
 	for i := range cfg.Services {
 		s := &cfg.Services[i]
+		cfg.recordUse(s)
+
 		grace := 10 * time.Second // a slow member is back after 10 s
 		drain := 30 * time.Second
-		for _, t := range cfg.Targets {
-			if t.Twemproxy == nil {
-				continue
-			}
-			for _, p := range t.Twemproxy.Pools {
-				if p.Service != s.Name {
-					continue
-				}
-				s.Spec.Ring = true
-				// With these times, a host can reboot without a restart of twemproxy.
-				grace = max(grace, 10*time.Minute)
-				drain = 2 * time.Minute
-				if p.Redis {
-					s.Redis = true
-					grace = Forever
-				}
-			}
+		if s.Spec.Ring {
+			// With these times, a host can reboot without a restart of twemproxy.
+			grace = 10 * time.Minute
+			drain = 2 * time.Minute
+		}
+		if s.Redis {
+			grace = Forever
 		}
 
 		if s.Guard.FailedGrace == unset {
@@ -170,9 +161,24 @@ func (cfg *Config) setDefaultsFromTargets() {
 				s.Drain.Interrupted = max(drain, s.Guard.FailedGrace)
 			}
 		}
-
-		s.TCP = !s.Spec.Ring && slices.ContainsFunc(cfg.Targets, func(t Target) bool { return t.passesTCP(s.Name) })
 	}
+}
+
+// recordUse records in s how the targets use the service: on the hash ring of a twemproxy pool, in
+// such a pool for Redis, or for plain TCP.
+func (cfg *Config) recordUse(s *Service) {
+	for _, t := range cfg.Targets {
+		if t.Twemproxy == nil {
+			continue
+		}
+		for _, p := range t.Twemproxy.Pools {
+			if p.Service == s.Name {
+				s.Spec.Ring = true
+				s.Redis = s.Redis || p.Redis
+			}
+		}
+	}
+	s.TCP = !s.Spec.Ring && slices.ContainsFunc(cfg.Targets, func(t Target) bool { return t.passesTCP(s.Name) })
 }
 
 // passesTCP reports whether the target passes whole TCP connections to the service.

@@ -96,27 +96,34 @@ func (r Roles) next(at time.Time, want desired.Result, trusted bool, drain time.
 		// The primary serves alone. Update its address, and end any overlap.
 		r.Primary = roleOf(serving[0])
 	default:
-		// Another server serves alone. It has replaced the primary only if it was a standby, and the
-		// old primary is not healthy (it could be, as a backup). The old primary then drains.
-		wasStandby := r.Standbys[serving[0].Name] != ""
-		if wasStandby && !primary.Healthy() {
-			old := r.Primary
-			old.Overlap = time.Time{}
-			old.DrainEnd = at.Add(drain)
-			r.Former = append(slices.Clone(r.Former), old)
-		}
-
-		// The server is the new primary, unless it shares the traffic with a server that the agent
-		// still keeps in the service despite a failure.
-		r.Primary = Role{}
-		r.Standbys = nil
-		if !r.holdsOthers(want) {
-			r.Primary = roleOf(serving[0])
-		}
+		r = r.handOver(serving[0], want, at.Add(drain))
 	}
 
 	r.Standbys = r.nextStandbys(want, trusted)
 	r.Former = r.nextFormer(at, want)
+	return r
+}
+
+// handOver returns the roles for the situation that successor serves alone, but is not the
+// recorded primary. A replaced primary may finish its sessions until drainEnd.
+func (r Roles) handOver(successor desired.Server, want desired.Result, drainEnd time.Time) Roles {
+	// The old primary counts as replaced only if a standby has taken over. If the old primary is
+	// still healthy, it has merely become a backup, and keeps its sessions.
+	oldPrimary, _ := want.Server(r.Primary.Name)
+	wasStandby := r.Standbys[successor.Name] != ""
+	if wasStandby && !oldPrimary.Healthy() {
+		former := r.Primary
+		former.Overlap = time.Time{}
+		former.DrainEnd = drainEnd
+		r.Former = append(slices.Clone(r.Former), former)
+	}
+
+	r.Standbys = nil
+	if r.holdsOthers(want) {
+		r.Primary = Role{} // the server of a failed member still gets traffic, so neither is the primary
+	} else {
+		r.Primary = roleOf(successor)
+	}
 	return r
 }
 

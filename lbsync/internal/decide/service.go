@@ -96,17 +96,11 @@ func (s *service) step(at time.Time, view View, immediately bool) (Status, time.
 	over := view.Overrides[s.cfg.Name]
 	facts := view.Facts[s.cfg.Name]
 
-	// Find the servers that the members offer. view.Distrust is the reason, if any, why the list of
-	// members may be incomplete, so that a missing server must not be taken as gone.
+	// Find the servers that the members offer.
 	s.cfg.Spec.Drained = over.Drain
 	want := desired.Evaluate(s.cfg.Spec, view.Members)
 	s.damped = want.Damped
-	if view.Distrust == "" {
-		view.Distrust = s.distrustIfForgotten(want)
-	}
-	if view.Distrust == "" {
-		view.Distrust = s.distrustIfUnmatched(want)
-	}
+	view.Distrust = s.distrust(view, want)
 	trusted := view.Distrust == ""
 	want = s.followPrimary(at, view, want)
 
@@ -137,12 +131,7 @@ func (s *service) step(at time.Time, view View, immediately bool) (Status, time.
 		return st, view.Until
 	}
 
-	// Remember that the configured service name and tags have matched an instance, so they are not
-	// misspelled.
-	if len(want.Servers) > 0 && s.provenSelection != s.selection {
-		s.provenSelection = s.selection
-		s.unsaved = true
-	}
+	s.proveSelection(want)
 
 	// Report the held removals, with the hash by which "gossip-lbsync ack" can allow them.
 	st.Held = decision.Held
@@ -150,36 +139,72 @@ func (s *service) step(at time.Time, view View, immediately bool) (Status, time.
 		st.HeldSet = SetHash(st.Held)
 	}
 
-	// Changes that affect the load balancers wait for further changes. The first decision and a
-	// switch to another site do not.
+	// Plan the moves: the changes of the state or data of each server.
 	next := s.plan(at, decision, want, route, facts)
 	st.report(next)
+
+	// Changes that affect the load balancers wait until they are due, so that several are applied
+	// together. The first decision and a switch to another site do not wait.
 	waits := shorten(s.cfg.Wait, view.Urgent[s.cfg.Name])
 	due, hasChanges := s.changes.due(at, waits, next.kinds())
-	mayWait := hasChanges && s.known && !immediately
-	if mayWait && at.Before(due) && !s.switchesSite(route) {
-		// Commit only the changes that do not affect the load balancers.
-		next.setPending(at)
-		next = next.internal()
-		st.Added = nil
-		st.Updated = nil
-		st.Removed = nil
-		st.Pending = true
-		st.Due = due
-	} else if hasChanges || !s.known {
-		// Commit all changes, and count the removals of failed servers towards max_removal.
-		st.Caused = s.changes.first
-		if st.Caused.IsZero() {
-			st.Caused = at
-		}
-		s.changes.reset()
-		s.window.Spend(at, decision.size, decision.Failed)
-		st.AckSpent = decision.acked
+	firstDecision := !s.known
+	notDueYet := hasChanges && at.Before(due)
+	mayWait := !firstDecision && !immediately
+	switch {
+	case notDueYet && mayWait && !s.switchesSite(route):
+		next = postpone(at, due, next, &st)
+	case hasChanges || firstDecision:
+		s.endWait(at, decision, &st)
 	}
 
 	st.DrainTimeouts = next.drainTimeouts(facts)
 	s.commit(at, next, &st, decision.Reason)
 	return st, s.nextDeadline(at, view, st)
+}
+
+// postpone marks the moves that affect the load balancers as pending until due. It returns the
+// other moves, which can be committed at once.
+func postpone(at, due time.Time, next moves, st *Status) moves {
+	st.Added = nil
+	st.Updated = nil
+	st.Removed = nil
+	st.Pending = true
+	st.Due = due
+
+	next.setPending(at)
+	return next.internal()
+}
+
+// endWait prepares the commit of all pending changes. It reports when the first of them occurred,
+// and counts the removals of failed servers towards max_removal.
+func (s *service) endWait(at time.Time, decided decision, st *Status) {
+	st.Caused = s.changes.first
+	if st.Caused.IsZero() {
+		st.Caused = at
+	}
+	s.changes.reset()
+	s.window.Spend(at, decided.size, decided.Failed)
+	st.AckSpent = decided.acked
+}
+
+// proveSelection remembers if the configured service name and tags have matched an instance, which
+// shows that they are not misspelled.
+func (s *service) proveSelection(want desired.Result) {
+	if len(want.Servers) > 0 && s.provenSelection != s.selection {
+		s.provenSelection = s.selection
+		s.unsaved = true
+	}
+}
+
+// distrust returns why a server that is missing from want must not be taken as gone, or "".
+func (s *service) distrust(view View, want desired.Result) string {
+	if view.Distrust != "" {
+		return view.Distrust
+	}
+	if why := s.distrustIfForgotten(want); why != "" {
+		return why
+	}
+	return s.distrustIfUnmatched(want)
 }
 
 // distrustIfForgotten returns why servers that the agent does not know must not be removed, as a
@@ -335,20 +360,27 @@ func (s *service) applyGuard(
 		return result
 	}
 
-	// Decide again as if the released servers had left on purpose, and with a minimum of one server.
-	// Even that last server may go if allow_empty is set, and each released server has really
-	// announced its removal, as by a leave or a drain.
-	relaxed := in.request
-	relaxed.Min = 1
 	for _, name := range released {
-		relaxed.Left[name] = true
 		s.released[name] = true
+	}
+	result.Decision = decide(s.relax(in.request, released), released)
+	return result
+}
+
+// relax changes a request so that package guard lets the released servers go. They count as having
+// left on purpose, and min_servers falls to 1.
+func (s *service) relax(request guard.Request, released []string) guard.Request {
+	request.Min = 1
+	for _, name := range released {
+		request.Left[name] = true
+
+		// allow_empty lets the last server go only after announced removals, such as a leave or a
+		// drain. A released failure must not pass for one of these.
 		if !s.instances[name].Ask.Announced() {
-			relaxed.AllowEmpty = false
+			request.AllowEmpty = false
 		}
 	}
-	result.Decision = decide(relaxed, released)
-	return result
+	return request
 }
 
 // guardInput is a request to package guard, and the servers that bypass it.
@@ -357,6 +389,18 @@ type guardInput struct {
 	unguarded []string // lose their traffic, whatever package guard decides
 	standby   []string // stay or are added as backups in a site without traffic
 	size      int      // number of servers with traffic, without standby sites
+}
+
+// addStandby decides about a backup in a site that gets no requests at present. Package guard must
+// not count such servers, or a large site would allow the removal of all local servers.
+func (in *guardInput) addStandby(name string, i *tracked, wanted, trusted bool) {
+	// An untrusted list of members removes a server only if that server has announced it.
+	heldByDistrust := !trusted && i.Traffic() && !i.Ask.Announced()
+	if wanted || heldByDistrust {
+		in.standby = append(in.standby, name)
+	} else if i.Traffic() {
+		in.unguarded = append(in.unguarded, name)
+	}
 }
 
 // guardInput sorts the instances into a request to package guard. The caller sets its Budget.
@@ -368,18 +412,12 @@ func (s *service) guardInput(at time.Time, view View, route route) guardInput {
 		Policy:   guard.Policy{Min: s.cfg.Guard.MinServers, AllowEmpty: s.cfg.Guard.AllowEmpty},
 	}}
 	request := &in.request
+	trusted := view.Distrust == ""
 
 	for name, i := range s.instances {
-		// A standby server is a backup in another site that gets no requests at present. Guards do
-		// not count these, or a large site would allow the removal of all local servers. Such a
-		// server stays if it is wanted, or if it is missing without notice from an untrusted list.
+		wanted := i.Wanted(at, s.rules)
 		if route.standby(i.Server) {
-			heldByDistrust := i.Traffic() && !i.Ask.Announced() && view.Distrust != ""
-			if i.Wanted(at, s.rules) || heldByDistrust {
-				in.standby = append(in.standby, name)
-			} else if i.Traffic() {
-				in.unguarded = append(in.unguarded, name)
-			}
+			in.addStandby(name, i, wanted, trusted)
 			continue
 		}
 
@@ -391,12 +429,13 @@ func (s *service) guardInput(at time.Time, view View, route route) guardInput {
 				request.Current = append(request.Current, name)
 			}
 		}
-		if i.Wanted(at, s.rules) {
+		if wanted {
 			request.Wanted = append(request.Wanted, name)
 		}
 
-		// An announced removal is believed, except for the last servers of a site that the agent
-		// has dropped: the load balancer may still reach them.
+		// Left tells package guard which servers have announced their removal. But if the agent
+		// drops the only site that still has servers, these merely seem to have left. The load
+		// balancer may still reach them.
 		if s.lastResort(route, i) {
 			request.Distrust = cmp.Or(request.Distrust,
 				"no site has another server, and perhaps only the link to the other site has failed")

@@ -67,49 +67,59 @@ func (s *service) holdUntilServing(at time.Time, d guard.Decision, facts Facts, 
 		return d
 	}
 
-	// d.Apply has the servers that stay. minimum is min_servers, as far as that many servers exist.
-	// expected is the number that should be up once the new servers have passed their checks.
-	up, soon := s.countServing(at, d.Apply, facts)
-	minimum := 0 // if the guards have allowed an empty set
-	if len(d.Apply) > 0 {
-		existing := len(d.Apply) + len(d.Removed)
-		minimum = min(max(s.cfg.Guard.MinServers, 1), existing)
-	}
-	expected := max(up+soon, minimum)
+	up, soon := s.countServing(at, d.Apply, facts) // of the servers that stay
+	minimum := s.attainableMinimum(d)
+	withReplacements := max(up+soon, minimum)
 
 	for _, name := range s.servingFirst(d.Removed, facts) {
 		i := s.instances[name]
 		serves := facts.serves(name, i.State)
 
-		var required int // servers that must be up before this one goes
+		var mayGo bool
 		switch {
 		case i.Ask.Dead() && serves: // its member has failed, but it still works
-			required = minimum
+			mayGo = up >= minimum
 		case i.Ask.Dead(), i.Ask.Unfit(), s.holdExpired(at, i): // it cannot serve, or has waited enough
-			required = 0
+			mayGo = true
 		default: // it leaves, and waits for its replacement
-			required = expected
+			mayGo = up >= withReplacements
 		}
-		if up >= required || slices.Contains(released, name) {
+		if mayGo || slices.Contains(released, name) {
 			continue
 		}
 
-		// Turn the removal into a hold. d.Failed counts the unannounced removals for max_removal, so
-		// take this one back. The count can be 0 already, because it omits servers of standby sites.
+		d = holdRemoval(d, name, i.Ask)
 		if serves {
-			up++
+			up++ // this server stays, so the next one may be free to go
 		}
-		if !i.Ask.Announced() && d.Failed > 0 {
-			d.Failed--
-		}
-		d.Removed = slices.DeleteFunc(d.Removed, func(n string) bool { return n == name })
-		d.Apply = append(d.Apply, name)
-		d.Held = append(d.Held, guard.Held{Name: name, Reason: "other servers are not up yet", Rule: RuleServing})
-		d.Reason = "removals wait until other servers are up"
 	}
 
 	slices.Sort(d.Apply)
 	sortHeld(d.Held)
+	return d
+}
+
+// attainableMinimum returns min_servers, but at least 1, and no more than the number of servers in
+// d. It returns 0 if the guards have allowed the service to become empty.
+func (s *service) attainableMinimum(d guard.Decision) int {
+	if len(d.Apply) == 0 {
+		return 0
+	}
+	existing := len(d.Apply) + len(d.Removed)
+	return min(max(s.cfg.Guard.MinServers, 1), existing)
+}
+
+// holdRemoval takes back the removal of a server, and holds it until other servers are up.
+func holdRemoval(d guard.Decision, name string, ask instance.Ask) guard.Decision {
+	// d.Failed counts the unannounced removals for max_removal. It can be 0 already, because it
+	// omits the servers of standby sites.
+	if !ask.Announced() && d.Failed > 0 {
+		d.Failed--
+	}
+	d.Removed = slices.DeleteFunc(d.Removed, func(n string) bool { return n == name })
+	d.Apply = append(d.Apply, name)
+	d.Held = append(d.Held, guard.Held{Name: name, Reason: "other servers are not up yet", Rule: RuleServing})
+	d.Reason = "removals wait until other servers are up"
 	return d
 }
 

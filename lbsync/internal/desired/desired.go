@@ -189,12 +189,12 @@ func Evaluate(spec Spec, members []api.Member) Result {
 			res.Alive++
 		}
 
-		// A member that is down yields no server, unless the agent holds it in its services. Its
-		// instances matter only if they may belong in res.Unfit: another member has taken the
-		// address, or they are registered, and so can have checks. Services in tags have none.
+		// A member that is down yields no server. It is skipped, unless markUnfit could find
+		// something: a taken address, or a failed check, which only registered instances can have.
 		replaced := addressTaken(m)
 		down := m.Status != api.StatusAlive && !m.Held
-		if down && !replaced && len(m.Registered) == 0 {
+		mayBeUnfit := replaced || len(m.Registered) > 0
+		if down && !mayBeUnfit {
 			continue
 		}
 
@@ -204,30 +204,22 @@ func Evaluate(spec Spec, members []api.Member) Result {
 		}
 		for _, i := range offered {
 			name := serverName(m, i)
-			// Record the instances that no guard may keep, even if they become no server below.
-			if slices.Contains(spec.Fenced, name) { // a former primary
+			if slices.Contains(spec.Fenced, name) { // a former primary counts as critical
 				i.Status = service.Critical
 				i.KeepCritical = false
 			}
-			if ask := unfit(i); ask != "" {
-				res.Unfit[name] = ask
-			}
-			if replaced && i.Address == "" { // its requests would go to the member that took the address
-				res.Unfit[name] = instance.Critical
-				res.Replaced = append(res.Replaced, name)
+			lostAddress := replaced && i.Address == "" // it has no address besides that of its member
+			res.markUnfit(name, i, lostAddress)
+			if lostAddress {
 				continue
 			}
-
 			if state, _ := service.Classify(m.Node(), i); state == service.StateDown {
 				continue
 			}
 
 			s, err := endpoint(spec, m, i)
 			if err == nil {
-				nameOfOtherMember := name != m.Name && hasMember(members, name)
-				if usedNames[name] || nameOfOtherMember {
-					err = fmt.Errorf("another member or instance has the name %s; change the id of the instance", name)
-				}
+				err = checkUnique(name, m.Name, members, usedNames)
 			}
 			if err != nil {
 				res.Rejected = append(res.Rejected, Reason{name, err.Error()})
@@ -253,6 +245,27 @@ func Evaluate(spec Spec, members []api.Member) Result {
 	slices.SortFunc(res.Servers, func(a, b Server) int { return strings.Compare(a.Name, b.Name) })
 	slices.SortStableFunc(res.Rejected, func(a, b Reason) int { return strings.Compare(a.Member, b.Member) })
 	return res
+}
+
+// markUnfit records if no guard may keep the server of an instance: it is critical, it is in
+// maintenance, or it has lost its address to another member, which would get its requests.
+func (r *Result) markUnfit(name string, i service.Instance, lostAddress bool) {
+	if lostAddress {
+		r.Unfit[name] = instance.Critical
+		r.Replaced = append(r.Replaced, name)
+	} else if ask := unfit(i); ask != "" {
+		r.Unfit[name] = ask
+	}
+}
+
+// checkUnique refuses the name of a server if an earlier server has it, or a member other than its
+// owner.
+func checkUnique(name, owner string, members []api.Member, usedNames map[string]bool) error {
+	nameOfOtherMember := name != owner && hasMember(members, name)
+	if usedNames[name] || nameOfOtherMember {
+		return fmt.Errorf("another member or instance has the name %s; change the id of the instance", name)
+	}
+	return nil
 }
 
 // takenAddresses returns a function that reports whether a member has failed, and a live one without the

@@ -169,22 +169,9 @@ func (p *Permits) decide(cfg config.Group, q question, replies [][]byte, askErr 
 
 	// Count the targets that are ahead in the queue, in this process and in the others: they are
 	// reloading, or wait with a lower ticket number.
-	ahead := g.ahead(q, p.id, now)
-	answered := map[string]bool{}
-	for _, data := range replies {
-		var a answer
-		if err := json.Unmarshal(data, &a); err != nil {
-			continue
-		}
-		valid := a.ID != "" && a.Ahead >= 0 && a.Clock <= maxClock
-		alreadyCounted := a.ID == p.id || answered[a.ID]
-		if !valid || alreadyCounted {
-			continue
-		}
-		answered[a.ID] = true
-		ahead += a.Ahead
-		g.clock = max(g.clock, a.Clock)
-	}
+	aheadHere := g.ahead(q, p.id, now)
+	aheadElsewhere, answered := g.readReplies(replies, p.id)
+	ahead := aheadHere + aheadElsewhere
 	silent := 0
 	if askErr == nil {
 		silent = g.countSilent(answered)
@@ -225,6 +212,26 @@ func (p *Permits) decide(cfg config.Group, q question, replies [][]byte, askErr 
 			delete(g.requests, q.Name)
 		}
 	}), nil
+}
+
+// readReplies returns how many targets are ahead in other processes, and the IDs of the processes
+// that have answered. It advances the clock of the group to the highest one in the replies.
+func (g *group) readReplies(replies [][]byte, ownID string) (ahead int, answered map[string]bool) {
+	answered = map[string]bool{}
+	for _, data := range replies {
+		var a answer
+		if err := json.Unmarshal(data, &a); err != nil {
+			continue
+		}
+		valid := a.ID != "" && a.Ahead >= 0 && a.Clock <= maxClock
+		if !valid || a.ID == ownID || answered[a.ID] {
+			continue
+		}
+		answered[a.ID] = true
+		ahead += a.Ahead
+		g.clock = max(g.clock, a.Clock)
+	}
+	return ahead, answered
 }
 
 // countSilent counts the processes that answered before and do not answer now, and forgets those

@@ -183,15 +183,7 @@ func (l *Loop) confirmService(s config.Service, q api.BalancerQuestion, open *qu
 		open.reset(s.Name)
 		return v
 	}
-
-	// Remember the first generation that has the change; each target must reach it. Cookies still
-	// lead clients to a draining server, unless it is critical. So also remember the first
-	// generation in which no server keeps such clients.
-	open.gens[s.Name] = cmp.Or(open.gens[s.Name], st.Gen)
-	keepsStickyClients := func(srv pool.Server) bool { return srv.Draining() && !srv.Critical }
-	if !slices.ContainsFunc(servers, keepsStickyClients) {
-		open.removed[s.Name] = cmp.Or(open.removed[s.Name], st.Gen)
-	}
+	open.recordDecision(s.Name, st.Gen, servers)
 
 	for _, w := range l.workersOf(s.Name) {
 		target := targetState{w.snapshot(), l.shared.observedOf(w.ID())}
@@ -218,28 +210,45 @@ func (l *Loop) confirmService(s config.Service, q api.BalancerQuestion, open *qu
 	return v
 }
 
-// decidedServers checks whether the decider has taken the servers of the question out of use, or
-// with q.Serving back into use. It returns the servers for which it has, and a verdict that
-// explains the rest. A server that was already removed has only its name. keepsKeys means that a
-// drained server is meant to stay on the ring of twemproxy. The caller holds mu.
+// recordDecision records which generation of a service the targets must apply. gen is the current
+// generation, in which the decider has changed the servers as asked. An earlier record stays.
+func (q *question) recordDecision(service string, gen uint64, servers []pool.Server) {
+	q.gens[service] = cmp.Or(q.gens[service], gen)
+
+	// Clients with a cookie still reach a draining server, unless it is critical. So the generation
+	// that moves these clients can be a later one.
+	keepsStickyClients := func(srv pool.Server) bool { return srv.Draining() && !srv.Critical }
+	if !slices.ContainsFunc(servers, keepsStickyClients) {
+		q.removed[service] = cmp.Or(q.removed[service], gen)
+	}
+}
+
+// decidedServers returns the servers that the decider has already changed as q asks: out of use for
+// a drain, or back into use with q.Serving. A removed server is returned with only its name. If a
+// server is not changed yet, the verdict says why. keepsKeys means that a drained server is meant
+// to stay on the ring of twemproxy. The caller holds mu.
 func (l *Loop) decidedServers(
 	s config.Service, q api.BalancerQuestion, member api.Member, keepsKeys bool,
 ) (servers []pool.Server, v verdict) {
 	set := l.decider.Status(s.Name).Service
-	// If all targets are twemproxy, and the server stays on their rings, there is nothing to wait
-	// for.
 	onlyRings := !slices.ContainsFunc(l.workersOf(s.Name), func(w *worker) bool { return w.Config().Twemproxy == nil })
-	nothingToChange := keepsKeys && onlyRings
-
-	// A draining server stays on a ring, so a lasting drain is complete only when the server is
-	// removed.
-	mustLeaveRing := s.Spec.Ring && !q.Serving && !keepsKeys
 
 	for _, name := range desired.ServerNames(s.Spec, member, q.Instances) {
 		srv, listed := set.Server(name)
 		srv.Name = name
-		inUse := listed && (!srv.Draining() || mustLeaveRing)
-		if inUse == q.Serving || nothingToChange {
+
+		var decided bool
+		switch {
+		case keepsKeys && onlyRings: // no target has anything to change
+			decided = true
+		case q.Serving:
+			decided = listed && !srv.Draining()
+		case s.Spec.Ring && !keepsKeys: // it must leave the ring, which only its removal achieves
+			decided = !listed
+		default: // an ordinary drain
+			decided = !listed || srv.Draining()
+		}
+		if decided {
 			servers = append(servers, srv)
 			continue
 		}
@@ -317,8 +326,9 @@ func (l *Loop) whyUndecided(s config.Service, server string, flapping bool) verd
 			return verdict{waits: fmt.Sprintf("the removal of %s is held: %s", server, h.Reason)}
 		}
 	}
-	// A server is refused if its member has invalid data. That, like flapping below, counts only
-	// when the decider has no postponed changes (st.Pending) left to apply.
+
+	// The decider refuses a server whose member has invalid data. While it still has changes to
+	// apply (st.Pending), that is not reported.
 	for _, r := range st.Refused {
 		if r.Member == server && !st.Pending {
 			return verdict{waits: fmt.Sprintf("%s is refused: %s", server, r.Reason)}
@@ -332,6 +342,8 @@ func (l *Loop) whyUndecided(s config.Service, server string, flapping bool) verd
 		return unused
 	}
 
+	notApplied := verdict{waits: "the change of " + server + " is not applied yet"}
+
 	// Look at the decider's record of the server, if it gets no traffic. Ask is what the cluster
 	// reports of the instance, such as "is critical". State is what the decider has made of that.
 	for _, i := range l.decider.Kept(s.Name).Instances {
@@ -341,15 +353,15 @@ func (l *Loop) whyUndecided(s config.Service, server string, flapping bool) verd
 		switch {
 		case i.Ask == instance.Flaps, i.State == pool.Suppressed:
 			return unused
-		case i.Ask == instance.Wants:
-			// The server only waits to be added, which the last line of this function reports.
+		case i.Ask == instance.Wants: // it only waits to be added
+			return notApplied
 		case i.State == pool.Draining && i.Ask == instance.Drains && s.Spec.Ring:
 			return verdict{waits: server + " stays on the ring of twemproxy until drain.timeout"}
 		default:
 			return verdict{waits: server + " " + string(i.Ask)}
 		}
 	}
-	return verdict{waits: "the change of " + server + " is not applied yet"}
+	return notApplied
 }
 
 // targetState is what is known about a load balancer. Its methods are pure.

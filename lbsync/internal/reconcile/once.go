@@ -293,17 +293,7 @@ func (l *Loop) await(ctx context.Context, settle time.Duration, progress func(st
 	var cause error // of the last failed attempt
 
 	// Each of the two messages is printed at most once.
-	reportWaiting := sync.OnceFunc(func() {
-		text := "waiting"
-		if deadline, ok := ctx.Deadline(); ok {
-			text += fmt.Sprintf(" up to %v", time.Until(deadline).Round(100*time.Millisecond))
-		}
-		text += " for the agent at " + agent
-		if cause != nil {
-			text += ": " + cause.Error()
-		}
-		progress(text)
-	})
+	reportWaiting := sync.OnceFunc(func() { progress(waitingForAgent(ctx, agent, cause)) })
 	reportSettling := sync.OnceFunc(func() {
 		progress(fmt.Sprintf("connected to %s; waiting %v for a complete list of members", agent, settle))
 	})
@@ -340,11 +330,30 @@ func (l *Loop) await(ctx context.Context, settle time.Duration, progress func(st
 				return view, fmt.Errorf("the list of members was not complete in time: %w; "+
 					"increase -timeout, or lower source.settle", ctx.Err())
 			}
-			err := fmt.Errorf("%w at %s", ErrUnreachable, agent)
-			if cause != nil {
-				err = fmt.Errorf("%w: %w", err, cause)
-			}
-			return view, fmt.Errorf("%w; is it running, and is source.address right?", err)
+			return view, unreachableAgent(agent, cause)
 		}
 	}
+}
+
+// waitingForAgent returns the progress message for an agent that is not connected yet. cause may be
+// nil.
+func waitingForAgent(ctx context.Context, agent string, cause error) string {
+	text := "waiting"
+	if deadline, ok := ctx.Deadline(); ok {
+		text += fmt.Sprintf(" up to %v", time.Until(deadline).Round(100*time.Millisecond))
+	}
+	text += " for the agent at " + agent
+	if cause != nil {
+		text += ": " + cause.Error()
+	}
+	return text
+}
+
+// unreachableAgent returns the error for an agent that was not reached in time. cause may be nil.
+func unreachableAgent(agent string, cause error) error {
+	err := fmt.Errorf("%w at %s", ErrUnreachable, agent)
+	if cause != nil {
+		err = fmt.Errorf("%w: %w", err, cause)
+	}
+	return fmt.Errorf("%w; is it running, and is source.address right?", err)
 }

@@ -49,20 +49,28 @@ func (l *Loop) testConnections(open *question, service string, servers []pool.Se
 	maps.DeleteFunc(l.accepted, func(_ [2]string, at time.Time) bool { return time.Since(at) > acceptedLife })
 
 	for _, s := range servers {
+		if !s.Addr.IsValid() {
+			continue
+		}
 		key := [2]string{service, s.Name}
-		acceptedBefore := !l.accepted[key].IsZero()
-		if !s.Addr.IsValid() || (serving && !acceptedBefore) {
+		d := open.dials[key]
+
+		// Before the update, connect once, and do not wait for the result.
+		if !serving {
+			if d == nil {
+				l.dial(open, key, s.HostPort())
+			}
 			continue
 		}
 
-		d := open.dials[key]
-		if d == nil || (serving && d.retryDue()) {
+		// After the update, wait only for a server that has accepted a connection before.
+		if l.accepted[key].IsZero() {
+			continue
+		}
+		if d == nil || d.retryDue() {
 			d = l.dial(open, key, s.HostPort())
 		}
-
 		switch {
-		case !serving:
-			// A drain does not wait for the result.
 		case d.ended.IsZero():
 			v.add(verdict{waits: s.Name + " has not accepted a connection yet"})
 		case d.err != nil:

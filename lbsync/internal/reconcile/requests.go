@@ -30,14 +30,15 @@ func (l *Loop) requestProblems(w *worker, s config.Service) (list []api.Balancer
 	}
 
 	name := source.Published(s)
-	p := api.BalancerProblem{Target: w.ID(), Services: []string{name}}
-	p.Remedy = fmt.Sprintf("read the logs of %s, and test what it depends on; "+
+	remedy := fmt.Sprintf("read the logs of %s, and test what it depends on; "+
 		"`gossip why -service %[1]s` shows each instance", name)
+	newProblem := func(level api.Level, code string) api.BalancerProblem {
+		return api.BalancerProblem{Level: level, Code: code, Target: w.ID(), Services: []string{name}, Remedy: remedy}
+	}
 
 	outage, outliers := r.Judge(time.Now())
 	if outage {
-		p.Level = api.LevelFault
-		p.Code = api.CodeRequestsFail
+		p := newProblem(api.LevelFault, api.CodeRequestsFail)
 		p.Text = fmt.Sprintf("%s gets 5xx or no answer for over half of the requests to %s", w.ID(), name)
 		if r.unconnected {
 			p.Remedy = "connections fail although checks pass: if the network is slow, " + raiseTimeout
@@ -46,8 +47,7 @@ func (l *Loop) requestProblems(w *worker, s config.Service) (list []api.Balancer
 	}
 
 	if r.Degraded(time.Now(), outliers) {
-		p.Level = api.LevelWarn
-		p.Code = api.CodeManyRequestsFail
+		p := newProblem(api.LevelWarn, api.CodeManyRequestsFail)
 		p.Text = fmt.Sprintf("%s gets 5xx or no answer for over a tenth of the requests to %s", w.ID(), name)
 		list = append(list, p)
 	}
@@ -56,8 +56,7 @@ func (l *Loop) requestProblems(w *worker, s config.Service) (list []api.Balancer
 	for _, server := range outliers {
 		srv, listed := l.decider.Status(s.Name).Service.Server(server)
 		if listed && !srv.Draining() {
-			p.Level = api.LevelWarn
-			p.Code = api.CodeInstanceRequestsFail
+			p := newProblem(api.LevelWarn, api.CodeInstanceRequestsFail)
 			p.Node = srv.Member
 			p.Text = fmt.Sprintf("%s gets 5xx or no answer for over 5%% of the requests to %s on %s",
 				w.ID(), name, srv.Member)

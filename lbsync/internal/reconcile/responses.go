@@ -55,67 +55,96 @@ func baseline(c adapter.Counters) reading {
 	return reading{Counters: c, explained: mostUnanswered, waiting: max(0, min(mostUnanswered, c.Open))}
 }
 
+// increase is how much the counters of a server have grown between two reads. An attempt is one try
+// to send a request to the server; a retry is a further attempt.
+type increase struct {
+	assigned  int64 // attempts that have begun
+	ended     int64 // attempts that have ended
+	retried   int64 // attempts that were repeated, unnoticed by the client
+	answered  int64 // final responses
+	failed    int64 // final responses with a status 5xx
+	interim   int64 // responses with a status 1xx
+	refused   int64 // requests that got no connection
+	faults    int64 // errors while a response was awaited or read
+	aborts    int64 // transfers that either side broke off
+	abandoned int64 // transfers that the client broke off
+}
+
+func increaseBetween(prev, cur adapter.Counters) increase {
+	return increase{
+		assigned:  cur.Assigned - prev.Assigned,
+		ended:     cur.Attempts - prev.Attempts,
+		retried:   cur.Retried - prev.Retried,
+		answered:  cur.Answered - prev.Answered,
+		failed:    cur.Failed - prev.Failed,
+		interim:   cur.Interim - prev.Interim,
+		refused:   cur.Refused - prev.Refused,
+		faults:    cur.Faults - prev.Faults,
+		aborts:    max(0, cur.Aborts-prev.Aborts),
+		abandoned: max(0, cur.Abandoned-prev.Abandoned),
+	}
+}
+
+// gatewayErrors returns how many requests got 502 or 504 from HAProxy, which has no counter for
+// them. They are among the faults, but the faults overstate them in two ways.
+func (n increase) gatewayErrors() int64 {
+	// The faults include clients that give up, and bodies that break off.
+	withoutAborts := n.faults - n.aborts
+
+	// HAProxy 2.6 counts a reset as two faults, so allow only one for each attempt.
+	endedWithoutResult := n.ended - n.retried - n.answered - n.refused
+	return max(0, min(withoutAborts, endedWithoutResult))
+}
+
+// droppedRequests returns how many requests were lost because the server closed a reused
+// connection, upon which HAProxy closes the client's. HAProxy 2.6 raises no error counter for that.
+// 3.0 counts an abort by the server, as 2.6 does after a reset.
+//
+// So each unanswered attempt counts as dropped, unless it is explained: it was already counted as
+// an error, or its client gave up. nextExplained is the number of such attempts for the next read.
+func droppedRequests(cur adapter.Counters, explained int64) (dropped, nextExplained int64) {
+	if explained < cur.Unanswered {
+		dropped = cur.Unanswered - explained
+	}
+
+	// A client that gives up after its response raises explained, but not Unanswered. Such a
+	// surplus would hide later errors, so keep only as much as the open attempts can still need.
+	return dropped, min(explained+dropped, cur.Unanswered+cur.Open)
+}
+
 // advance replaces the reading of a server by its current counters. It returns the responses and
 // errors that clients got since the last read, and the number of requests that they sent. inUse
 // means that the server neither drains nor is in maintenance.
-//
-// HAProxy has no counter for two kinds of failed requests, so advance derives them from the other
-// counters. An attempt is one try to send a request to the server; a retry is a further attempt.
 func (r *reading) advance(cur adapter.Counters, inUse bool) (got api.RequestCount, sent uint64) {
 	prev := *r
 	if countersRestarted(prev.Counters, cur) {
 		prev = reading{}
 	}
+	n := increaseBetween(prev.Counters, cur)
 
-	// The increases since the last read.
-	assigned := cur.Assigned - prev.Assigned          // attempts that have begun
-	ended := cur.Attempts - prev.Attempts             // attempts that have ended
-	retried := cur.Retried - prev.Retried             // attempts that were repeated, unnoticed by the client
-	answered := cur.Answered - prev.Answered          // final responses
-	failed := cur.Failed - prev.Failed                // those of them with a status 5xx
-	interim := cur.Interim - prev.Interim             // responses with a status 1xx
-	refused := cur.Refused - prev.Refused             // requests that got no connection
-	faults := cur.Faults - prev.Faults                // errors while a response was awaited or read
-	aborts := max(0, cur.Aborts-prev.Aborts)          // transfers that either side broke off
-	abandoned := max(0, cur.Abandoned-prev.Abandoned) // those that the client broke off
-
-	// The first kind: requests that got 502 or 504. They are among the faults. But HAProxy 2.6
-	// counts a reset as two faults, and also counts clients that give up and bodies that break off.
-	// So subtract the aborts, and count at most one for each attempt without another result.
-	endedWithoutResult := ended - retried - answered - refused
-	broken := max(0, min(faults-aborts, endedWithoutResult))
-
-	// The second kind: the server closes a reused connection, and HAProxy then closes the client's.
-	// 2.6 raises no error counter for that. 3.0 counts an abort by the server, as 2.6 does after a
-	// reset. So count the unanswered attempts that are not explained, that is, neither counted as
-	// errors already nor abandoned by the client. Skip a server that is out of traffic, because its
-	// sessions may have been ended on purpose.
-	explained := prev.explained + broken + abandoned
-	if inUse {
-		broken += max(0, cur.Unanswered-explained)
+	// Count the requests that have ended, with or without a response from the server.
+	gatewayErrors := n.gatewayErrors()
+	dropped, explained := droppedRequests(cur, prev.explained+gatewayErrors+n.abandoned)
+	if !inUse {
+		dropped = 0 // its sessions may have been ended on purpose
 	}
-	completed := answered + refused + broken
+	withoutResponse := n.refused + gatewayErrors + dropped
+	completed := n.answered + withoutResponse
 
 	// Count the new requests: normally the new attempts without the retries. That can be too low,
 	// because a retry on the same server may not raise Assigned. So use a lower bound, too: each
 	// completed request that was not waiting at the last read must be new.
-	begun := max(0, assigned-retried, completed-prev.waiting)
+	begun := max(0, n.assigned-n.retried, completed-prev.waiting)
 
-	// An upgrade, as to a WebSocket, gets only a status 1xx. So such a status completes a request,
-	// as far as requests without a final response remain.
-	waiting := prev.waiting + begun - completed
-	upgrades := max(0, min(interim, waiting))
-	completed += upgrades
-	waiting -= upgrades
+	// An upgrade, as to a WebSocket, gets a status 1xx and never a final response. So each such
+	// status counts as the response to one incomplete request.
+	incomplete := prev.waiting + begun - completed
+	upgrades := max(0, min(n.interim, incomplete))
+	waiting := max(0, min(incomplete-upgrades, cur.Open))
 
-	// The next read must not count the present unanswered attempts again, so mark all as explained.
-	// But cap the number at those that are unanswered or still open. Otherwise a client that gives
-	// up after its response would leave a surplus, which would hide later errors.
-	explained = max(explained, cur.Unanswered)
-	explained = min(explained, cur.Unanswered+cur.Open)
-
-	*r = reading{Counters: cur, explained: explained, waiting: max(0, min(waiting, cur.Open))}
-	return api.RequestCount{Total: uint64(completed), Errors: uint64(failed + refused + broken)}, uint64(begun)
+	*r = reading{Counters: cur, explained: explained, waiting: waiting}
+	got = api.RequestCount{Total: uint64(completed + upgrades), Errors: uint64(n.failed + withoutResponse)}
+	return got, uint64(begun)
 }
 
 // countersRestarted reports whether a counter has fallen, which means that the server was added
@@ -222,9 +251,10 @@ func (w *worker) countService(s config.Service, servers []adapter.ActualServer, 
 			unconnected += max(0, srv.Counters.Refused-last.Refused)
 		}
 		inUse := !srv.Draining && !srv.Out
-		got, sent := last.advance(srv.Counters, inUse)
+		current := last
+		got, sent := current.advance(srv.Counters, inUse)
+		w.sample.servers[key] = current
 		failed += int64(got.Errors)
-		w.sample.servers[key] = last
 		counts[srv.Name] = counts[srv.Name].Add(got)
 
 		// Add the requests to the totals of the member that runs the server.
@@ -236,7 +266,7 @@ func (w *worker) countService(s config.Service, servers []adapter.ActualServer, 
 			t.Sent += sent
 			t.seen = now
 			sums[member] = t
-			w.sample.waiting[[2]string{s.Name, member}] += uint64(last.waiting)
+			w.sample.waiting[[2]string{s.Name, member}] += uint64(current.waiting)
 		}
 	}
 	maps.DeleteFunc(sums, func(_ string, t totals) bool { return now.Sub(t.seen) > totalsLife })

@@ -92,20 +92,10 @@ func findReads(t *template.Template) ([]adapter.Read, error) {
 					continue
 				}
 
-				// The key is the first argument, or else the result of the previous command of the
-				// pipe.
-				key := &parse.CommandNode{Args: c.Args[1:]}
-				if len(key.Args) == 0 && i > 0 {
-					key = pipe.Cmds[i-1]
-				}
-				text, ok := constantPrefix(key)
+				read, ok := readOfCall(pipe, i)
 				if !ok {
 					unknown = c
 				}
-
-				// A computed key can be any key with that beginning.
-				constant := ok && key.Args[0].Type() == parse.NodeString
-				read := adapter.Read{Key: text, Prefix: !constant || name == "entries"}
 				if !slices.Contains(found, read) {
 					found = append(found, read)
 				}
@@ -119,6 +109,22 @@ func findReads(t *template.Template) ([]adapter.Read, error) {
 		}
 	}
 	return found, nil
+}
+
+// readOfCall returns which keys command i of the pipe reads. That command calls one of entryFuncs.
+// It returns false if the key has no constant beginning.
+func readOfCall(pipe *parse.PipeNode, i int) (adapter.Read, bool) {
+	// The key is the first argument, or else the result of the previous command of the pipe.
+	call := pipe.Cmds[i]
+	key := &parse.CommandNode{Args: call.Args[1:]}
+	if len(key.Args) == 0 && i > 0 {
+		key = pipe.Cmds[i-1]
+	}
+	text, ok := constantPrefix(key)
+
+	// A computed key can be any key with that beginning.
+	constant := ok && key.Args[0].Type() == parse.NodeString
+	return adapter.Read{Key: text, Prefix: !constant || function(call) == "entries"}, ok
 }
 
 // function returns the function that a command calls; empty if there is none.

@@ -114,25 +114,27 @@ func (w *Window) Degraded(now time.Time, except []string) bool {
 // minute. part selects the requests to judge from each sample, such as those of one server. They
 // are also compared with all other requests.
 func (w *Window) exceeds(now time.Time, limit float64, part func(sample) api.RequestCount) bool {
-	// Sum the selected requests (own) and the rest (others), from the newest sample backwards.
-	// minute covers the whole window. recent stops growing once it covers both recentTime and
-	// recentRequests.
-	var minute, recent struct{ own, others api.RequestCount }
+	// Sum the samples from the newest one backwards. own has the requests that part selects.
+	var sum, recent struct{ own, others api.RequestCount }
 	for _, s := range slices.Backward(w.samples) {
 		age := now.Sub(s.to)
 		own := part(s)
 		if age >= length {
 			break
 		}
-		minute.own = minute.own.Add(own)
-		minute.others = minute.others.Add(api.RequestCount{
+		sum.own = sum.own.Add(own)
+		sum.others = sum.others.Add(api.RequestCount{
 			Total:  s.all.Total - own.Total,
 			Errors: s.all.Errors - own.Errors,
 		})
+
+		// The recent period is recentTime. With little traffic, it reaches further back, until it
+		// has recentRequests.
 		if age < recentTime || recent.own.Total < recentRequests {
-			recent = minute
+			recent = sum
 		}
 	}
+	minute := sum
 
 	if recent.own.Exceeds(limit, minErrors, recent.others) {
 		return true

@@ -122,21 +122,27 @@ func (f Failures) Update(view client.View, now time.Time) Failures {
 		next[m.Name] = failure
 	}
 
-	// Failures within the last Burst are simultaneous. Once they are marked as Together, they keep
-	// counting until too few of them remain to suggest an isolation.
-	simultaneous := func(f Failure) bool { return f.Together || now.Sub(f.Since) < Burst }
+	next.markTogether(alive(view), now)
+	return next
+}
+
+// markTogether sets Together for the simultaneous failures if they are so many that the agent may
+// be isolated. Otherwise it clears all marks.
+func (f Failures) markTogether(aliveMembers int, now time.Time) {
+	// An isolation can last longer than Burst, so a failure that has the mark keeps counting.
+	simultaneous := func(failure Failure) bool { return failure.Together || now.Sub(failure.Since) < Burst }
 	lost := 0
-	for _, failure := range next {
+	for _, failure := range f {
 		if simultaneous(failure) {
 			lost++
 		}
 	}
-	isolated := guard.Isolated(alive(view), lost)
-	for name, failure := range next {
+
+	isolated := guard.Isolated(aliveMembers, lost)
+	for name, failure := range f {
 		failure.Together = isolated && simultaneous(failure)
-		next[name] = failure
+		f[name] = failure
 	}
-	return next
 }
 
 // holdEnded reports whether the agent has held members, and holds none any more. Earlier versions of

@@ -28,18 +28,7 @@ func ServeUpdates(
 	logged := false
 	for ctx.Err() == nil {
 		start := time.Now()
-		c, err := client.Dial(ctx, clientConfig(cfg))
-		if err == nil {
-			err = c.AnswerBalancer(ctx, req, answer)
-			if errors.Is(err, client.ErrUnsupported) {
-				log.Info("the agent runs Serf or an earlier release, " +
-					"so updates of services do not wait for this load balancer")
-				_ = c.Close() // before the long wait
-				awaitRestart(ctx, cfg)
-			} else {
-				_ = c.Close()
-			}
-		}
+		err := answerUntilDisconnected(ctx, cfg, req, answer, log)
 
 		// After a connection that has lasted for a while, reset the back-off.
 		if time.Since(start) > maxAnnounce {
@@ -61,6 +50,29 @@ func ServeUpdates(
 		}
 		pause = min(2*pause, maxAnnounce)
 	}
+}
+
+// answerUntilDisconnected connects to the agent, and answers its questions. If the agent does not
+// support them, it returns only when the agent restarts, or ctx ends.
+func answerUntilDisconnected(
+	ctx context.Context, cfg config.Source, req api.BalancerRequest,
+	answer func(api.BalancerQuestion) api.BalancerAnswer, log *slog.Logger,
+) error {
+	c, err := client.Dial(ctx, clientConfig(cfg))
+	if err != nil {
+		return err
+	}
+	err = c.AnswerBalancer(ctx, req, answer)
+	if !errors.Is(err, client.ErrUnsupported) {
+		_ = c.Close()
+		return err
+	}
+
+	log.Info("the agent runs Serf or an earlier release, " +
+		"so updates of services do not wait for this load balancer")
+	_ = c.Close() // before the long wait
+	awaitRestart(ctx, cfg)
+	return err
 }
 
 // awaitRestart returns when the agent has stopped. Its successor may know more commands.
