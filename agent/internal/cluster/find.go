@@ -122,8 +122,7 @@ func (c *Cluster) contact(row *contact.Row, turn chan struct{}) {
 		return
 	}
 
-	// Record the result. The plan reports a new failure in two cases: a lost member has refused this
-	// agent for the first time, or a failed retry_join counts towards retry_max_attempts.
+	// Record the result in the plan.
 	newFailure := false
 	failures := 0
 	facts := c.contactFacts()
@@ -134,22 +133,39 @@ func (c *Cluster) contact(row *contact.Row, turn chan struct{}) {
 		failures = row.Failures
 	})
 
-	limit := c.cfg.RetryMaxAttempts
-	switch {
-	case row.Source == contact.Lost && newFailure:
+	// Log the result. For the other two sources, rejoin and contactSeed have done that.
+	if row.Source == contact.Lost {
+		c.logLostContact(row, newFailure, err)
+	}
+	if row.Source == contact.Retry {
+		c.finishRetryJoin(row.Names, joined, failures, newFailure, err)
+	}
+}
+
+// logLostContact logs the result of a contact with a lost member. firstRefusal means that the
+// member has refused this agent, and had not done so at the previous contact.
+func (c *Cluster) logLostContact(row *contact.Row, firstRefusal bool, err error) {
+	if firstRefusal {
 		c.log.Warn("a missing member refuses this agent; it is contacted less often from now on",
 			"addr", row.Addr, "member", row.Names[0], "err", err)
-	case row.Source == contact.Lost:
-		logSearch(c.log.With("addr", row.Addr, "member", row.Names[0]), err)
-	case row.Source != contact.Retry:
-		// rejoin and contactSeed log their own results. The remaining cases are for retry_join.
+		return
+	}
+	logSearch(c.log.With("addr", row.Addr, "member", row.Names[0]), err)
+}
+
+// finishRetryJoin logs an attempt of retry_join, and stops the agent if failures exceeds
+// retry_max_attempts. Only one failure in each retry_interval is counted and logged. counted means
+// that this attempt is such a failure.
+func (c *Cluster) finishRetryJoin(seeds []string, joined, failures int, counted bool, err error) {
+	limit := c.cfg.RetryMaxAttempts
+	switch {
 	case err == nil:
 		c.log.Info("join completed", "initial_agents", joined)
 	case limit > 0 && failures > limit:
 		c.log.Error(ErrRetryJoin.Error(), "attempts", failures)
 		c.hooks.Quit(fmt.Errorf("%w: %d attempts at %s: %w; check the addresses of -retry-join, or raise -retry-max",
-			ErrRetryJoin, failures, strings.Join(seedLabels(row.Names), ", "), err))
-	case newFailure:
+			ErrRetryJoin, failures, strings.Join(seedLabels(seeds), ", "), err))
+	case counted:
 		c.log.Warn("join failed, retrying", "err", err, "in", c.cfg.RetryInterval)
 	}
 }

@@ -58,16 +58,10 @@ func (c *Cluster) Contacts() Contacts {
 	contacts.Seeds = peersWhere(snap, func(m *view.Member) bool { return addrs[m.AddrPort()] })
 	lost := c.missingMembers(snap)
 
-	// A seed that has answered, but is not the address of a member, forwards to the members, as a
-	// load balancer does. If no seed is a live member and none is pending, all members then count
-	// as seeds. The first loop leaves only the addresses that belong to no member.
-	for _, m := range snap.Members {
-		delete(addrs, m.AddrPort())
-	}
-	for addr := range addrs {
-		if len(contacts.Seeds) == 0 && !contacts.Pending && c.seeds.result(addr).answered {
-			contacts.Seeds = peersWhere(snap, func(*view.Member) bool { return true })
-		}
+	// A seed may be a load balancer in front of the members. Its address then answers, but belongs to
+	// no member. If the agent has no other seed to rely on, all members count as seeds.
+	if len(contacts.Seeds) == 0 && !contacts.Pending && c.seeds.nonMemberAnswered(addrs, snap) {
+		contacts.Seeds = peersWhere(snap, func(*view.Member) bool { return true })
 	}
 
 	if err := c.seeds.refusal(); err != nil {

@@ -62,7 +62,12 @@ func (s *seeds) forInvitation() (list []string) {
 		}
 	}
 
-	// Prefer the addresses of seeds, and then that of this agent.
+	return append(list, addressesForInvitation(snap, configured)...)
+}
+
+// addressesForInvitation returns up to invitedSeeds addresses of live gossip agents. It prefers
+// those that are configured as seeds, and then the address of this agent.
+func addressesForInvitation(snap *view.Snapshot, configured map[string]bool) (list []string) {
 	rank := func(m *view.Member) int {
 		switch {
 		case configured[m.AddrPort().String()]:

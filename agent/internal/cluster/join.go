@@ -100,30 +100,40 @@ func (c *Cluster) join(ctx context.Context, addrs []string, replay, automatic bo
 
 	if n > 0 {
 		c.log.Info("joined", "nodes", n)
-		alone := c.gossip.NumAlive() <= 1
-		if alone && c.seeds.refusal() == nil {
-			c.log.Warn("the join reached only this agent itself; give the address of another member, "+
-				"with its port if that differs from the port of this agent",
-				"addrs", seedLabels(addrs), "our_port", c.gossip.BindPort())
-		}
-		if err := c.core.Do(ctx, state.Joined{}, 0); err != nil {
+		if err := c.completeJoin(ctx, addrs, allListsRead); err != nil {
 			return n, err
 		}
-		c.updateSearch(func(s *ready.Search) {
-			// Reaching only this agent ends the wait for a seed too, unless an unread list may name others.
-			if !alone || allListsRead {
-				s.Seeded = true
-			}
-			if !alone {
-				noteMet(s)
-			}
-		})
 	}
 
 	if err != nil && (!automatic || !c.seeds.tried.Load()) { // contact reports the later ones
 		c.log.Warn("error joining", "err", err)
 	}
 	return n, err
+}
+
+// completeJoin announces a join that has reached an agent at addrs, and records it for readiness.
+// allListsRead means that each list of seeds (srv= or exec=) among addrs could be read.
+func (c *Cluster) completeJoin(ctx context.Context, addrs []string, allListsRead bool) error {
+	alone := c.gossip.NumAlive() <= 1
+	if alone && c.seeds.refusal() == nil {
+		c.log.Warn("the join reached only this agent itself; give the address of another member, "+
+			"with its port if that differs from the port of this agent",
+			"addrs", seedLabels(addrs), "our_port", c.gossip.BindPort())
+	}
+	if err := c.core.Do(ctx, state.Joined{}, 0); err != nil {
+		return err
+	}
+
+	c.updateSearch(func(s *ready.Search) {
+		if !alone {
+			s.Seeded = true
+			noteMet(s)
+		} else if allListsRead {
+			// The agent has reached only itself, and no unread list can name further seeds.
+			s.Seeded = true
+		}
+	})
+	return nil
 }
 
 // InMassStart reports whether many members are joining while this agent lacks processor time.
@@ -193,7 +203,7 @@ func (c *Cluster) startJoin(ctx context.Context) (int, error) {
 	// Return one tick after the view is complete, so that slightly slower seeds are counted too.
 	tick := time.NewTicker(ready.RejoinGrace)
 	defer tick.Stop()
-	complete := false
+	completeAtLastTick := false
 	for {
 		select {
 		case <-done:
@@ -206,10 +216,10 @@ func (c *Cluster) startJoin(ctx context.Context) (int, error) {
 		}
 
 		answers := c.seeds.answered()
-		if complete {
+		if completeAtLastTick {
 			return answers, nil
 		}
-		complete = answers > 0 && seesOthers(c.view.Roster()) && c.view.Load().Confidence.Synced
+		completeAtLastTick = answers > 0 && seesOthers(c.view.Roster()) && c.view.Load().Confidence.Synced
 	}
 }
 

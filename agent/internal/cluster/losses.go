@@ -58,16 +58,8 @@ func (c *Cluster) pollMembers() {
 			continue
 		}
 
-		// In a mass start, many members join at once and answer late, so most can seem lost. A poll
-		// with a close result asks nearly all members, and every agent would do that. So the agent
-		// then polls only if live members clearly outnumber lost ones, and a few answers are enough.
 		massStart := c.gossip.InMassStart()
-		needsPoll := losses.Lost > 0
-		if needsPoll && massStart && losses.MajorityLost {
-			live := snap.Count(view.StatusAlive) + snap.Count(view.StatusLeaving)
-			needsPoll = clearMajority*losses.Lost < live
-		}
-		if needsPoll {
+		if shouldPoll(snap, losses, massStart) {
 			poll := reach.Poll(c.life, snap, losses.Lost, &running, c.answers)
 			tracker.with(func(t *trust.Tracker) { t.Polled(began, poll) })
 			c.view.Reassess()
@@ -82,15 +74,7 @@ func (c *Cluster) pollMembers() {
 		if losses.MajorityLost || losses.Lost == 0 {
 			pause = isolatedPollPause * c.gossip.ProbeInterval()
 			wake(tracker.holds)
-
-			// A sweep contacts the members, and marks the silent ones as failed at once. In a mass
-			// start, it would connect each member to all others. If no member answers and no other
-			// site is up, it is useless, because all instances would keep their traffic anyway.
-			_, _, siteUp := c.hooks.Sites()
-			alone := losses.Unheard && !siteUp
-			if !massStart && !alone {
-				c.detector.Sweep(c.life)
-			}
+			c.sweepIfUseful(losses, massStart)
 		}
 
 		// Further failures start the next poll one probe interval after this one at the earliest.
@@ -98,6 +82,34 @@ func (c *Cluster) pollMembers() {
 			return
 		}
 	}
+}
+
+// shouldPoll reports whether the open losses call for a poll.
+//
+// In a mass start, many members join at once and answer late, so most can seem lost. A poll with a
+// close result asks nearly all members, and every agent would do that. So the agent then polls only
+// if live members clearly outnumber lost ones, because a few answers decide such a poll.
+func shouldPoll(snap *view.Snapshot, losses trust.OpenLosses, massStart bool) bool {
+	if losses.Lost == 0 {
+		return false
+	}
+	if massStart && losses.MajorityLost {
+		live := snap.Count(view.StatusAlive) + snap.Count(view.StatusLeaving)
+		return clearMajority*losses.Lost < live
+	}
+	return true
+}
+
+// sweepIfUseful contacts the members, and marks the silent ones as failed at once.
+func (c *Cluster) sweepIfUseful(losses trust.OpenLosses, massStart bool) {
+	_, _, siteUp := c.hooks.Sites()
+	if massStart { // the sweeps would connect each member to all others
+		return
+	}
+	if losses.Unheard && !siteUp { // no member or site answers, so all instances keep their traffic anyway
+		return
+	}
+	c.detector.Sweep(c.life)
 }
 
 // answers reports whether a member gives a sign of life. If a ping fails, a TCP connection
@@ -143,16 +155,9 @@ func (c *Cluster) decideHolds() {
 		lastInstances.Limit = c.cfg.DNSStaleLimit
 	}
 
-	var pause time.Duration // 0 waits for the next failure or measurement
-	for c.await(tracker.holds, pause) {
-		// Take the signs of life that an earlier round has asked for, if they have arrived.
-		select {
-		case s := <-answers:
-			for _, m := range s.members {
-				lastInstances.Answered(s.began, m)
-			}
-		default:
-		}
+	var repeatAfter time.Duration // 0 waits for the next failure or measurement
+	for c.await(tracker.holds, repeatAfter) {
+		takeSignsOfLife(answers, &lastInstances)
 
 		// Collect the evidence.
 		var recentFailures map[string]time.Time
@@ -180,19 +185,11 @@ func (c *Cluster) decideHolds() {
 		verdicts, ask := lastInstances.Decide(began, recentFailures, evidence)
 		tracker.with(func(t *trust.Tracker) { t.SetLastInstanceVerdicts(recentFailures, verdicts) })
 
-		// Rest between rounds in proportion to the time that the decision has taken.
-		rest := min(holdPauseFactor*time.Since(began), maxHoldPause)
-
-		// If most members do not answer, any instance of a lost member can be held. That includes
-		// members of the last run, which must be listed so that the view has their instances.
+		// The cooldown before the next round grows with the time that the decision has taken.
+		cooldown := min(holdPauseFactor*time.Since(began), maxHoldPause)
 		if losses.MajorityLost {
-			c.listUnseen(func(name string) bool {
-				_, ok := slices.BinarySearch(lost, name)
-				return ok
-			})
-			isolationVerdicts := trust.DecideHolds(evidence)
-			rest = maxHoldPause
-			tracker.with(func(t *trust.Tracker) { t.SetVerdicts(isolationVerdicts) })
+			c.decideIsolationHolds(evidence)
+			cooldown = maxHoldPause
 		}
 
 		// Publish the verdicts, and start the measurements for the next round.
@@ -203,16 +200,39 @@ func (c *Cluster) decideHolds() {
 			questions <- survey{began, ask}
 		}
 
-		// Repeat each second while there is something to decide. So one more round follows the last
-		// verdict, in which the results of the port probes are dropped.
-		pause = 0
+		// If this round had something to decide, run another one even if nothing changes. The first
+		// round with nothing to decide drops the results of the port probes.
+		repeatAfter = 0
 		if len(recentFailures) > 0 || losses.MajorityLost {
-			pause = time.Second
+			repeatAfter = time.Second
 		}
-		if life.Sleep(c.life, rest) != nil {
+		if life.Sleep(c.life, cooldown) != nil {
 			return
 		}
 	}
+}
+
+// takeSignsOfLife records which members have answered a survey, if one has ended. It does not wait.
+func takeSignsOfLife(answers <-chan survey, holds *trust.LastInstanceHolds) {
+	select {
+	case s := <-answers:
+		for _, m := range s.members {
+			holds.Answered(s.began, m)
+		}
+	default:
+	}
+}
+
+// decideIsolationHolds is for an agent that has lost most members. Any instance of a lost member can
+// then be held. That includes members of the last run, which must be listed so that the view has
+// their instances.
+func (c *Cluster) decideIsolationHolds(evidence trust.Evidence) {
+	c.listUnseen(func(name string) bool {
+		_, lost := slices.BinarySearch(evidence.Lost, name)
+		return lost
+	})
+	verdicts := trust.DecideHolds(evidence)
+	c.trustTracker.with(func(t *trust.Tracker) { t.SetVerdicts(verdicts) })
 }
 
 // survey has the members that are to be asked for a sign of life, or those that have given one.

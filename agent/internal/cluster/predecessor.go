@@ -128,8 +128,9 @@ func (c *Cluster) notePredecessor(owner netip.AddrPort, members []netip.AddrPort
 // also lets the predecessor restart its agent.
 func (c *Cluster) watchPredecessor() {
 	for c.await(nil, predecessorPoll) {
-		var last predecessor
-		var owner netip.AddrPort
+		var keepWatching bool
+		var members []netip.AddrPort
+		var predecessorAddr netip.AddrPort // invalid once the name is free
 		c.updateSearch(func(s *ready.Search) {
 			nameIsFree := time.Since(c.predecessor.seen) > c.cfg.ReclaimTimeout+3*predecessorPoll
 			if nameIsFree {
@@ -137,18 +138,19 @@ func (c *Cluster) watchPredecessor() {
 				// Continue only if this agent has yet to join, and knows members to join.
 				c.predecessor.watched = s.Met.IsZero() && len(c.predecessor.members) > 0
 			}
-			last = c.predecessor
-			owner = s.Predecessor
+			keepWatching = c.predecessor.watched
+			members = c.predecessor.members
+			predecessorAddr = s.Predecessor
 		})
-		if !last.watched {
+		if !keepWatching {
 			return
 		}
 
 		// Ask the predecessor, if there still is one, and a random member. While either lists the
 		// name, checkNameFree renews predecessor.seen and returns an error.
-		peers := []netip.AddrPort{owner}
-		if n := len(last.members); n > 0 {
-			peers = append(peers, last.members[rand.IntN(n)])
+		peers := []netip.AddrPort{predecessorAddr}
+		if len(members) > 0 {
+			peers = append(peers, members[rand.IntN(len(members))])
 		}
 		for _, addr := range peers {
 			if addr.IsValid() && c.checkNameFree(addr, predecessorPoll) == nil {

@@ -84,26 +84,33 @@ func (c *Cluster) Query(
 		unregister := context.AfterFunc(c.life, cancel)
 		defer unregister()
 
-		// When q.Answers is closed, the last pass sends the record "done".
-		for open := true; open; {
-			var answer core.Answer
-			select {
-			case answer, open = <-q.Answers:
-			case <-ctx.Done():
-				return
-			}
-			select {
-			case records <- queryRecord(answer, open):
-			case <-ctx.Done():
-				return
-			}
-		}
+		forwardAnswers(ctx, q.Answers, records)
 	})
 	if !started {
 		q.Cancel()
 		return nil, nil, core.ErrStopped
 	}
 	return q.Event(), records, nil
+}
+
+// forwardAnswers sends a record for each answer, and the record "done" when answers is closed. It
+// returns early if ctx ends.
+func forwardAnswers(ctx context.Context, answers <-chan core.Answer, records chan<- api.QueryRecord) {
+	for {
+		select {
+		case answer, open := <-answers:
+			select {
+			case records <- queryRecord(answer, open):
+			case <-ctx.Done():
+				return
+			}
+			if !open {
+				return
+			}
+		case <-ctx.Done():
+			return
+		}
+	}
 }
 
 // queryRecord converts an answer for RPC. If the query is not open any more, it returns the record

@@ -293,18 +293,38 @@ func (s *seeds) resolveForJoin(ctx context.Context, text string, join func(addrs
 		join(addrs, list)
 	})
 
-	// Record whether a configured list could be read; see listsRead.
 	if list && slices.Contains(s.all, text) {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		s.unreadLists[text] = err
-		if err == nil {
-			delete(s.unreadLists, text)
-		} else if ctx.Err() == nil {
-			s.log.Warn("cannot list the seeds", "err", err)
-		}
+		s.noteListResult(ctx, text, err)
 	}
 	return err
+}
+
+// noteListResult records for listsRead whether a configured list of seeds could be read.
+func (s *seeds) noteListResult(ctx context.Context, text string, err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if err == nil {
+		delete(s.unreadLists, text)
+		return
+	}
+	s.unreadLists[text] = err
+	if ctx.Err() == nil {
+		s.log.Warn("cannot list the seeds", "err", err)
+	}
+}
+
+// nonMemberAnswered reports whether one of the seed addresses has answered although it belongs to
+// no member. It removes the addresses of members from addrs.
+func (s *seeds) nonMemberAnswered(addrs map[netip.AddrPort]bool, snap *view.Snapshot) bool {
+	for _, m := range snap.Members {
+		delete(addrs, m.AddrPort())
+	}
+	for addr := range addrs {
+		if s.result(addr).answered {
+			return true
+		}
+	}
+	return false
 }
 
 const (

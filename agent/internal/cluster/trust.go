@@ -189,7 +189,7 @@ func (c *Cluster) watchTrust() {
 
 	tick := time.NewTicker(quiet / ticksPerQuiet)
 	defer tick.Stop()
-	isolated := false
+	wasIsolated := false
 	savedSince := c.isolatedSince
 	for {
 		select {
@@ -219,27 +219,39 @@ func (c *Cluster) watchTrust() {
 		}
 		metrics.SetGauge([]string{"gossip", "view", "visible_share"}, float32(confidence.VisibleShare))
 
-		// Save for the next run since when the agent is isolated, or zero if it is not. The saved time
-		// changes when an isolation begins or ends, or turns out to have begun earlier.
-		since := c.trustTracker.lossStatus().Since
-		beganOrEnded := since.IsZero() != savedSince.IsZero()
-		needsSaving := beganOrEnded || since.Before(savedSince)
-		if needsSaving && confidence.Synced && c.snapshot != nil {
-			c.snapshot.RecordIsolation(since)
-			savedSince = since
+		savedSince = c.saveIsolation(savedSince, confidence.Synced)
+		if confidence.Isolated != wasIsolated {
+			c.reportIsolation(confidence)
+			wasIsolated = confidence.Isolated
 		}
+	}
+}
 
-		if confidence.Isolated == isolated {
-			continue
-		}
-		isolated = confidence.Isolated
-		metrics.SetGauge([]string{"gossip", "view", "isolated"}, gauge(isolated))
-		if isolated {
-			wake(c.trustTracker.poll)
-			c.log.Warn("this agent appears isolated from its cluster", "evidence", confidence.Evidence)
-		} else {
-			c.log.Info("this agent is no longer isolated from its cluster")
-		}
+// saveIsolation saves for the next run since when the agent is isolated, or the zero time if it is
+// not. It takes the time that is saved so far, and returns the time that is saved afterwards.
+func (c *Cluster) saveIsolation(saved time.Time, synced bool) time.Time {
+	since := c.trustTracker.lossStatus().Since
+	if !synced || c.snapshot == nil {
+		return saved
+	}
+
+	beganOrEnded := since.IsZero() != saved.IsZero()
+	beganEarlier := since.Before(saved)
+	if beganOrEnded || beganEarlier {
+		c.snapshot.RecordIsolation(since)
+		return since
+	}
+	return saved
+}
+
+// reportIsolation logs that an isolation has begun or ended. If it has begun, the members are polled.
+func (c *Cluster) reportIsolation(confidence view.Confidence) {
+	metrics.SetGauge([]string{"gossip", "view", "isolated"}, gauge(confidence.Isolated))
+	if confidence.Isolated {
+		wake(c.trustTracker.poll)
+		c.log.Warn("this agent appears isolated from its cluster", "evidence", confidence.Evidence)
+	} else {
+		c.log.Info("this agent is no longer isolated from its cluster")
 	}
 }
 

@@ -114,27 +114,18 @@ func (s *Schedule) Compared(now time.Time, r Result, members int, hash uint64) (
 	s.budget.PerSecond = 1 / interval.Seconds()
 	hasBudget := s.budget.Wait(now, 1) == 0
 	ownMembersChanged := hash != s.hash
-
-	switch {
-	case !hasBudget:
-		// The budget of early exchanges is used up.
-	case s.joining():
-		// After a join, each difference causes an exchange. If the peer has no digests, a change
-		// of this agent's own members counts as a difference.
-		exchange = r == MembersDiffer || (r == Unsupported && ownMembersChanged)
-	default:
-		// The members differ twice in a row, and gossip has brought no change in between.
-		exchange = r == MembersDiffer && s.differ && !ownMembersChanged
-	}
+	early := hasBudget && s.wantsEarlyExchange(r, ownMembersChanged)
 
 	// The pauses stay short only while exchanges repair known differences.
-	if !exchange || r == Unsupported {
+	if !early || r == Unsupported {
 		s.pause = min(2*s.pause, idlePause)
 	}
 
 	// When the regular exchange is due, any result but Equal causes it, whatever the budget. A digest
 	// does not cover everything, so Equal also causes it at random, on average once in fullInterval.
-	if !now.Before(s.due) {
+	if now.Before(s.due) {
+		exchange = early
+	} else {
 		fullInterval := max(fullMinimum, time.Duration(members)*fullPerMember)
 		exchange = r != Equal || s.rand.Int64N(int64(fullInterval)) < int64(interval)
 		s.due = now.Add(interval - now.Sub(s.due)%interval) // the next multiple of the interval
@@ -147,4 +138,16 @@ func (s *Schedule) Compared(now time.Time, r Result, members int, hash uint64) (
 	s.hash = hash
 	s.differ = r == MembersDiffer && hasBudget && !exchange
 	return exchange
+}
+
+// wantsEarlyExchange reports whether a result calls for an exchange before the regular one is due.
+// ownMembersChanged means that this agent's members have changed since the previous comparison.
+func (s *Schedule) wantsEarlyExchange(r Result, ownMembersChanged bool) bool {
+	if s.joining() {
+		// After a join, each difference causes an exchange. If the peer has no digests, a change
+		// of this agent's own members counts as a difference.
+		return r == MembersDiffer || (r == Unsupported && ownMembersChanged)
+	}
+	// At other times, the members must differ twice in a row, while gossip brings no change.
+	return r == MembersDiffer && s.differ && !ownMembersChanged
 }

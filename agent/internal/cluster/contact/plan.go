@@ -300,13 +300,11 @@ func seedPause(attempts int, limit time.Duration, maySlowDown bool) time.Duratio
 }
 
 // lostTurn drives the search for lost members, which runs in turns. If a turn is due, it returns the
-// members to contact: a whole batch if this agent is alone, and otherwise its share of the cluster's
-// attempts. While no such contact is running, it also plans the next turn. alive counts the live
-// members, including this agent.
+// members to contact. The next turn is planned only when all these contacts have ended. alive counts
+// the live members, including this agent.
 func (p *Plan) lostTurn(now time.Time, members *view.Snapshot, alive int) []*Row {
 	p.drop(Lost, func(r *Row) bool { return now.After(r.until) })
 	lost := p.rowsOf(Lost)
-	interval := min(maxTurn, p.HealInterval)
 	if alive > 1 {
 		p.turnsAlone = 0
 	}
@@ -315,41 +313,52 @@ func (p *Plan) lostTurn(now time.Time, members *view.Snapshot, alive int) []*Row
 		return nil
 	}
 
-	var due []*Row
 	turnIsDue := !p.nextTurn.IsZero() && !now.Before(p.nextTurn)
 	if turnIsDue {
 		p.nextTurn = time.Time{}
-		p.turns++
-
-		// Skip members that are still in the member list, because the state machine contacts those
-		// that have failed. The exception is a failed member that was restored from the last run,
-		// which may be starting too.
-		lost = slices.DeleteFunc(lost, func(r *Row) bool {
-			m, listed := members.Member(r.Names[0])
-			if !listed {
-				return false
-			}
-			mayBeStarting := m.Restored() && m.Status == view.StatusFailed
-			return !mayBeStarting
-		})
-		if alive <= 1 {
-			due = p.batch(lost)
-			p.turnsAlone++
-		} else {
-			due = p.share(now, lost, interval, alive)
+		if due := p.takeTurn(now, lost, members, alive); len(due) > 0 {
+			return due
 		}
+	}
+	if p.nextTurn.IsZero() {
+		interval := p.turnInterval(alive)
+		jitter := time.Duration(p.Rand.Int64N(int64(interval)))
+		p.nextTurn = now.Add(interval/2 + jitter)
+	}
+	return nil
+}
+
+// turnInterval returns the average time between two turns. An agent that is alone pauses for one
+// second at first, and twice as long after each turn.
+func (p *Plan) turnInterval(alive int) time.Duration {
+	if alive <= 1 {
+		return min(time.Second<<min(p.turnsAlone, 10), maxAlone)
+	}
+	return min(maxTurn, p.HealInterval)
+}
+
+// takeTurn chooses the lost members to contact in one turn. An agent that is alone takes a whole
+// batch. Any other agent takes its share of the cluster's attempts.
+func (p *Plan) takeTurn(now time.Time, lost []*Row, members *view.Snapshot, alive int) (due []*Row) {
+	p.turns++
+
+	// Skip members that are still in the member list, because the state machine contacts those
+	// that have failed. The exception is a failed member that was restored from the last run,
+	// which may be starting too.
+	candidates := slices.DeleteFunc(lost, func(r *Row) bool {
+		m, listed := members.Member(r.Names[0])
+		mayBeStarting := listed && m.Restored() && m.Status == view.StatusFailed
+		return listed && !mayBeStarting
+	})
+
+	if alive <= 1 {
+		due = p.batch(candidates)
+		p.turnsAlone++
+	} else {
+		due = p.share(now, candidates, p.turnInterval(alive), alive)
 	}
 	for _, r := range due {
 		r.attempts = p.turns // for a lost member, this field is the turn of its last attempt
-	}
-
-	// Plan the next turn, with jitter. If contacts begin now, the call after their end plans it. An
-	// agent that is alone pauses for one second at first, and twice as long after each turn.
-	if p.nextTurn.IsZero() && len(due) == 0 {
-		if alive <= 1 {
-			interval = min(time.Second<<min(p.turnsAlone, 10), maxAlone)
-		}
-		p.nextTurn = now.Add(interval/2 + time.Duration(p.Rand.Int64N(int64(interval))))
 	}
 	return due
 }
@@ -401,7 +410,7 @@ func (p *Plan) share(now time.Time, lost []*Row, turn time.Duration, alive int) 
 // reports whether the failure is new: the first refusal of a lost member, or a failure of Retry
 // that has increased Row.Failures.
 func (p *Plan) Done(now time.Time, r *Row, answered, refused bool, f Facts) (newFailure bool) {
-	newFailure = refused && !r.refused
+	firstRefusal := refused && !r.refused
 	r.refused = refused
 	r.running--
 
@@ -414,25 +423,31 @@ func (p *Plan) Done(now time.Time, r *Row, answered, refused bool, f Facts) (new
 		p.drop(Retry, func(*Row) bool { return true })
 		p.Keep(r.Names)
 	case r.Source == Retry:
-		// Attempts can be more frequent than RetryInterval, but only one in each interval counts.
-		newFailure = r.since.Sub(p.counted) >= p.RetryInterval
-		if newFailure {
-			r.Failures++
-			p.counted = now
-		}
-
-		// The next attempt is due after the pause, and at the latest when its failure would count.
-		// r.since is the start of this attempt, and r.until that of the next.
-		pause := seedPause(r.attempts, p.RetryInterval, f.Members.Confidence.Synced)
-		r.until = earliest(r.since.Add(pause), p.counted.Add(p.RetryInterval))
-
-		// In a mass start, a busy seed still works on the attempt that has timed out. So wait at
-		// least as long as that attempt took.
-		took := now.Sub(r.since)
-		if restEnd := now.Add(took); f.MassStart && restEnd.After(r.until) {
-			r.until = restEnd
-		}
-		r.attempts++
+		return p.retryFailed(now, r, f)
 	}
-	return newFailure
+	return firstRefusal
+}
+
+// retryFailed records a failed attempt of Retry, and plans the next one. Attempts can be more frequent
+// than RetryInterval, but only one failure in each interval counts. It reports whether this one does.
+func (p *Plan) retryFailed(now time.Time, r *Row, f Facts) bool {
+	counts := r.since.Sub(p.counted) >= p.RetryInterval
+	if counts {
+		r.Failures++
+		p.counted = now
+	}
+
+	// The next attempt is due after the pause, and at the latest when its failure would count.
+	// r.since is the start of this attempt, and r.until that of the next.
+	pause := seedPause(r.attempts, p.RetryInterval, f.Members.Confidence.Synced)
+	r.until = earliest(r.since.Add(pause), p.counted.Add(p.RetryInterval))
+
+	// In a mass start, a busy seed still works on the attempt that has timed out. So wait at
+	// least as long as that attempt took.
+	took := now.Sub(r.since)
+	if restEnd := now.Add(took); f.MassStart && restEnd.After(r.until) {
+		r.until = restEnd
+	}
+	r.attempts++
+	return counts
 }

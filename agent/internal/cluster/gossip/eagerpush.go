@@ -59,14 +59,14 @@ type eagerPush struct {
 	stock    rate.Bucket               // limits the messages to stock Serf agents
 	direct   rate.Bucket               // limits the packets that carry own messages to all members
 
-	mu      sync.Mutex
-	pending []outgoing
-	dropped int           // messages that did not fit into pending
-	busy    bool          // a goroutine is sending
-	due     time.Time     // the earliest time of the next round
-	wake    chan struct{} // capacity 1
-	waiting bool          // pending has only copies for the next member
-	copies  *time.Timer   // ends that wait
+	mu         sync.Mutex
+	pending    []outgoing
+	dropped    int           // messages that did not fit into pending
+	busy       bool          // a goroutine is sending
+	due        time.Time     // the earliest time of the next round
+	wake       chan struct{} // capacity 1
+	onlyCopies bool          // pending has only copies for the next member
+	copies     *time.Timer   // ends that wait
 }
 
 func newEagerPush(r *peerList, fanout, limit int, send func(peer, []byte)) *eagerPush {
@@ -105,7 +105,8 @@ func (p *eagerPush) push(msg []byte, by route, more ...[]byte) {
 	}
 
 	p.mu.Lock()
-	empty := len(p.pending) == 0
+	wasEmpty := len(p.pending) == 0
+	roundRequested := !wasEmpty && !p.onlyCopies
 	if len(p.pending) < pushQueueDepth {
 		p.pending = append(p.pending, outgoing{msg, by})
 		for _, msg := range more {
@@ -116,12 +117,11 @@ func (p *eagerPush) push(msg []byte, by route, more ...[]byte) {
 	}
 
 	// A direct message has already been sent to all members. This agent forwards just one copy to
-	// the next member, in case a packet was lost, which is not urgent. So while the queue has only
-	// such copies (p.waiting), it waits for a timer. Any other message ends that wait.
-	nothingDue := empty || p.waiting
-	p.waiting = nothingDue && by == routeDirect
-	if p.waiting {
-		if empty {
+	// the next member, in case a packet was lost. Such copies wait for a timer, unless another
+	// message in the queue has already requested a round.
+	p.onlyCopies = by == routeDirect && !roundRequested
+	if p.onlyCopies {
+		if wasEmpty {
 			others, _ := p.peerList.size()
 			p.copies.Reset(time.Duration(others) * copyDelay)
 		}
@@ -130,9 +130,9 @@ func (p *eagerPush) push(msg []byte, by route, more ...[]byte) {
 	}
 	p.mu.Unlock()
 
-	// If no other message was due, send from this goroutine: waking another one costs more than
+	// If no round is requested yet, send from this goroutine: waking another one costs more than
 	// sending. The background sender takes over if the pause between rounds is not over yet.
-	if nothingDue {
+	if !roundRequested {
 		if pause := p.sendPending(); pause == 0 {
 			return
 		}

@@ -392,17 +392,11 @@ func (g *Gossip) Broadcast(q state.Queue, msg []byte, sent chan<- struct{}) {
 	by := g.seen.forward(msg)
 	g.eagerPush.push(msg, by)
 
-	// An event that its first sender has pushed to all members needs no gossip rounds. The lazy
-	// queue repeats it in packets that are sent anyway. That requires that eager push is on
-	// (fanout > 0), and that no caller waits for the last retransmission.
-	isDirectEvent := q == state.QueueEvent && by == routeDirect
-	if isDirectEvent && sent == nil && g.eagerPush.fanout > 0 {
-		// Serf agents depend on gossip rounds, because they do not fetch missed events.
-		others, gossipAgents := g.peerList.size()
-		if others == gossipAgents {
-			if queued := g.lazy.add(msg, time.Duration(others)*copyDelay); queued {
-				return
-			}
+	// An event that its first sender has pushed to all members needs no gossip rounds, unless the
+	// caller waits for the last retransmission.
+	if q == state.QueueEvent && by == routeDirect && sent == nil {
+		if queued := g.queueLazily(msg); queued {
+			return
 		}
 	}
 
@@ -425,6 +419,19 @@ func (g *Gossip) Broadcast(q state.Queue, msg []byte, sent chan<- struct{}) {
 	pushed := g.eagerPush.fanout > 0
 	g.queues.add(q, b, pushed)
 	g.rounds.wake()
+}
+
+// queueLazily offers an event to the lazy queue, which repeats it in packets that are sent anyway.
+// It returns false if the event needs gossip rounds instead.
+func (g *Gossip) queueLazily(msg []byte) bool {
+	if g.eagerPush.fanout == 0 { // eager push is off
+		return false
+	}
+	others, gossipAgents := g.peerList.size()
+	if others != gossipAgents { // some members run Serf, which does not fetch missed events
+		return false
+	}
+	return g.lazy.add(msg, time.Duration(others)*copyDelay)
 }
 
 // QueueDepth returns how many messages wait in a queue.

@@ -131,14 +131,10 @@ func (t *packetFilter) join(n state.Node) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 
-	// A long time without packets makes the known addresses stale. An agent without members expects no
-	// packets, so that time starts anew with its first member. Before that, checkSilence applies the
-	// silence so far to the addresses that are already known.
+	// An agent without members expects no packets. So it measures silence from its first member on.
 	now := time.Now()
 	if t.members == 0 {
-		t.checkSilence(now)
-		t.heard = now
-		t.silent = false
+		t.restartSilence(now)
 	}
 
 	a := t.entry(nodeAddr(n))
@@ -152,6 +148,14 @@ func (t *packetFilter) join(n state.Node) {
 	if a.staleAt.IsZero() {
 		t.release(nodeAddr(n))
 	}
+}
+
+// restartSilence resets the time without packets to zero. If that time was already too long, the
+// addresses that are known so far still become stale. The caller holds mu.
+func (t *packetFilter) restartSilence(now time.Time) {
+	t.checkSilence(now)
+	t.heard = now
+	t.silent = false
 }
 
 // leave notes a member that failed or left. For a moment it can still be reached, to refute that.

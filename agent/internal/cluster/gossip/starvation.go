@@ -80,7 +80,7 @@ func (s *starvation) tick() {
 	defer s.mu.Unlock()
 
 	now := time.Now()
-	pause := now.Sub(s.last)
+	elapsed := now.Sub(s.last)
 	interval := time.Duration(s.pace()) * s.ml.GossipInterval // the expected time between two calls
 	s.last = now
 	if s.resting {
@@ -91,13 +91,14 @@ func (s *starvation) tick() {
 	}
 
 	// Small delays count only towards a mass start. Longer ones also raise the slowdown.
-	s.massStart.noteLateness(now, pause-interval)
-	if pause <= interval+s.ml.ProbeTimeout {
+	delay := elapsed - interval
+	s.massStart.noteLateness(now, delay)
+	if delay <= s.ml.ProbeTimeout {
 		return
 	}
-	s.note(pause - interval)
-	if pause > 2*s.ml.ProbeInterval {
-		s.paused(pause)
+	s.note(delay)
+	if elapsed > 2*s.ml.ProbeInterval {
+		s.paused(elapsed)
 	}
 }
 
@@ -144,25 +145,29 @@ func (s *starvation) sample(previous int) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 
-		// Change the pace when a mass start begins or ends. While it lasts, this timer sends the
-		// probes.
-		inMassStart := s.massStart.active(time.Now())
-		wasInMassStart := s.slowTicks.Swap(inMassStart)
-		if inMassStart != wasInMassStart {
-			s.last = time.Now()
-			s.paced(s.pace())
-		}
-		if s.slowTicks.Load() && time.Since(s.probed) >= massStartPace*s.ml.ProbeInterval {
-			s.probed = time.Now()
-			s.probe()
-		}
-
-		if slowdown > 1 || s.slowTicks.Load() || time.Now().Before(s.until) {
+		inMassStart := s.followMassStart()
+		if slowdown > 1 || inMassStart || time.Now().Before(s.until) {
 			s.sample(slowdown)
 		} else {
 			s.until = time.Time{}
 		}
 	})
+}
+
+// followMassStart changes the pace of the tickers when a mass start begins or ends, and sends the
+// probes while it lasts. It reports whether there is a mass start. The caller holds mu.
+func (s *starvation) followMassStart() bool {
+	active := s.massStart.active(time.Now())
+	wasActive := s.slowTicks.Swap(active)
+	if active != wasActive {
+		s.last = time.Now()
+		s.paced(s.pace())
+	}
+	if active && time.Since(s.probed) >= massStartPace*s.ml.ProbeInterval {
+		s.probed = time.Now()
+		s.probe()
+	}
+	return active
 }
 
 // Slowdown returns the factor for pauses and time limits: 1 unless this agent has lacked processor time,

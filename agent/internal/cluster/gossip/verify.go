@@ -81,17 +81,20 @@ func (g *Gossip) verifyFailure(n state.Node, declaredHere bool, unrefuted func()
 		if starved && (declaredHere || !g.hostIsSilent(n)) {
 			g.outwaitStarvation(n, unrefuted)
 		}
-		if !unrefuted() || !g.answers(n) {
-			return
+		if unrefuted() && g.answers(n) {
+			g.awaitRefutation(unrefuted)
 		}
-
-		// The member is alive. Give its refutation time to arrive, and fetch it if it does not.
-		if !sleep(g.ml.ProbeInterval, g.stop) || !unrefuted() {
-			return
-		}
-		g.fetchRefutations()
-		sleep(g.ml.ProbeTimeout, g.stop)
 	})
+}
+
+// awaitRefutation is for a member that is reported as failed, but answers. It gives the member's
+// refutation time to arrive, and fetches it if it does not.
+func (g *Gossip) awaitRefutation(unrefuted func() bool) {
+	if !sleep(g.ml.ProbeInterval, g.stop) || !unrefuted() {
+		return
+	}
+	g.fetchRefutations()
+	sleep(g.ml.ProbeTimeout, g.stop)
 }
 
 // hostIsSilent reports whether two short attempts to connect have failed while this agent ran on time.
