@@ -72,23 +72,23 @@ func classifyAll(candidates []Candidate) []Decision {
 // decide sets the traffic of the instances of one service, by the rules of Select. They all begin with
 // TrafficNone.
 func decide(pool []*Decision) {
-	// A flapping instance serves only if most usable instances of its priority flap. surplus has the
-	// number of steady instances minus the flapping ones, for each priority with a usable instance.
-	surplus := map[uint16]int{}
+	// A flapping instance serves only if most usable instances of its priority flap. So compare the
+	// two numbers for each priority that has a usable instance.
+	steadyMinusFlapping := map[uint16]int{}
 	for _, d := range pool {
 		if d.State == StateFlapping {
-			surplus[d.Instance.Priority]--
+			steadyMinusFlapping[d.Instance.Priority]--
 		} else if d.State.Usable() {
-			surplus[d.Instance.Priority]++
+			steadyMinusFlapping[d.Instance.Priority]++
 		}
 	}
-	noneUsable := len(surplus) == 0
+	noneUsable := len(steadyMinusFlapping) == 0
 
 	// Activate each instance that may serve, and find the best (lowest) priority among them.
 	best := uint16(math.MaxUint16)
 	for _, d := range pool {
 		switch {
-		case d.State == StateFlapping && surplus[d.Instance.Priority] >= 0:
+		case d.State == StateFlapping && steadyMinusFlapping[d.Instance.Priority] >= 0:
 			d.Reason += ", and enough steady instances serve"
 			continue
 		case d.State == StateFlapping:

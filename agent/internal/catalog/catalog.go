@@ -90,9 +90,6 @@ func New(cfg Config) *Catalog {
 
 // apply passes changed entries to the view, and overwrites entries of this agent that differ from
 // what it has published. If all is set, changes lists every entry of the store.
-//
-// Each entry belongs to one member, its owner. An entry is buried if another agent has deleted it,
-// because that agent has forgotten the owner.
 func (c *Catalog) apply(changes []*kv.Entry, all bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -111,42 +108,48 @@ func (c *Catalog) apply(changes []*kv.Entry, all bool) {
 		})
 	}
 
-	corrected := false
+	ownRewritten := false
 	for _, e := range changes {
-		node, id, ok := serviceOwner(e.Key)
+		node, id, validKey := serviceOwner(e.Key)
 
 		// A wrong entry of this agent is from an earlier run, or from another member. One call of
-		// writeOwn corrects all of them.
+		// writeOwn corrects all of them. The view gets the corrected entry.
 		if node == c.cfg.Self && !c.matchesOwn(e) {
-			if !corrected {
-				corrected = true
+			if !ownRewritten {
+				ownRewritten = true
 				c.writeOwn()
 			}
-			if current := c.cfg.Store.Get(e.Key); current != nil {
-				e = current
-			}
-		}
-		if !ok {
-			continue
-		}
-
-		// Only the owner may change an instance. If the entry is buried, but this agent still lists
-		// the owner, the instance stays for a while, so that the owner can write it again.
-		if e.Writer == node {
-			keptDespiteBurial := c.dispute(node, id, e)
-			if !keptDespiteBurial {
-				c.set(pending, node, id, e)
+			if corrected := c.cfg.Store.Get(e.Key); corrected != nil {
+				e = corrected
 			}
 		}
 
-		// The entry without an ID describes the member itself, for example its maintenance.
-		isNodeEntry := id == ""
-		if isNodeEntry && node != c.cfg.Self {
-			c.setNodeBuried(pending, node, e.Buried())
+		if validKey {
+			c.applyEntry(pending, node, id, e)
 		}
 	}
 
 	c.register(pending)
+}
+
+// applyEntry adds one changed entry to the pending changes of the view. The entry belongs to the
+// member node, its owner. An entry is buried if another agent has deleted it, because that agent has
+// forgotten the owner.
+func (c *Catalog) applyEntry(pending *edits, node, id string, e *kv.Entry) {
+	// Only the owner may change an instance. If the entry is buried, but this agent still lists
+	// the owner, the instance stays for a while, so that the owner can write it again.
+	if e.Writer == node {
+		keptDespiteBurial := c.dispute(node, id, e)
+		if !keptDespiteBurial {
+			c.set(pending, node, id, e)
+		}
+	}
+
+	// The entry without an ID describes the member itself, for example its maintenance.
+	isNodeEntry := id == ""
+	if isNodeEntry && node != c.cfg.Self {
+		c.setNodeBuried(pending, node, e.Buried())
+	}
 }
 
 // edits collects changes of instances. The view shares the lists, so a change needs a copy. If the

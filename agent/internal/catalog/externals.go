@@ -62,29 +62,33 @@ func (x *Externals) apply(changes []*kv.Entry, all bool) {
 		lastDeletion[name] = last
 	}
 
-	// Rebuild the affected nodes. A nil member removes the node from the view.
 	changed := make(map[string]*view.Member, len(lastDeletion))
-	for name, last := range lastDeletion {
-		m := x.nodes[name].Member(name)
-		if len(x.nodes[name]) == 0 {
-			delete(x.nodes, name)
-		}
-
-		// A node that does not exist is shown as left while it is in x.left. It gets there if its
-		// last entry was deleted less than leftTime ago.
-		until := last.Add(leftTime)
-		if m != nil {
-			delete(x.left, name)
-		} else if time.Now().Before(until) {
-			x.left[name] = until
-		}
-		if !x.left[name].IsZero() {
-			m = view.Deregistered(name)
-		}
-
-		changed[name] = m
+	for name, deletedAt := range lastDeletion {
+		changed[name] = x.rebuild(name, deletedAt)
 	}
 	x.cfg.View.SetExternal(changed)
+}
+
+// rebuild returns a node for the view after its entries have changed, or nil to remove it from the
+// view. deletedAt is the time of the last deletion among these changes, or zero. The caller holds mu.
+func (x *Externals) rebuild(name string, deletedAt time.Time) *view.Member {
+	m := x.nodes[name].Member(name)
+	if len(x.nodes[name]) == 0 {
+		delete(x.nodes, name)
+	}
+	if m != nil {
+		delete(x.left, name)
+		return m
+	}
+
+	// The node does not exist. It is shown as left for leftTime after its deletion.
+	if until := deletedAt.Add(leftTime); time.Now().Before(until) {
+		x.left[name] = until
+	}
+	if x.left[name].IsZero() {
+		return nil
+	}
+	return view.Deregistered(name)
 }
 
 // Sweep forgets the nodes that were deregistered long ago.

@@ -74,18 +74,18 @@ func resultsOf(i service.Instance, checks []Check, last service.Instance) []serv
 		return nil
 	}
 
-	// Collect the results that readers would derive, and the results that were last published.
+	// Begin with the results that other agents would derive.
 	i.Output = check.Published(i.Output) // readers find the failing check by its name in this text
 	var derived []service.Result
 	for _, result := range i.EachCheck {
 		derived = append(derived, result)
 	}
-	before := map[string]service.Result{}
+	lastPublished := map[string]service.Result{}
 	for c, result := range last.EachCheck {
-		before[c.ID] = result
+		lastPublished[c.ID] = result
 	}
 
-	// Correct the derived results that have the wrong status.
+	// Replace each derived result whose status is wrong. At most maxOutputs of them get an output.
 	results := slices.Clone(derived)
 	outputs := 0
 	for n, c := range checks {
@@ -98,18 +98,9 @@ func resultsOf(i service.Instance, checks []Check, last service.Instance) []serv
 			continue
 		}
 		results[n] = service.Result{Status: status}
-		if status == service.Passing || outputs == maxOutputs {
-			continue
-		}
-
-		// While the status stays the same, keep the published output, so that runs cause no traffic.
-		outputs++
-		previous := before[c.ID]
-		hadOutput := previous.Output != "" && previous.Output != noResult
-		if previous.Status == status && hadOutput {
-			results[n] = previous
-		} else {
-			results[n].Output = check.Shorten(c.Output, maxOutput)
+		if status != service.Passing && outputs < maxOutputs {
+			results[n] = resultWithOutput(status, c.Output, lastPublished[c.ID])
+			outputs++
 		}
 	}
 
@@ -117,6 +108,16 @@ func resultsOf(i service.Instance, checks []Check, last service.Instance) []serv
 		return nil
 	}
 	return results
+}
+
+// resultWithOutput returns the result to publish for a check that does not pass. While the status
+// stays the same, it keeps the published output, so that each run of the check causes no traffic.
+func resultWithOutput(status service.Status, output string, published service.Result) service.Result {
+	hasOutput := published.Output != "" && published.Output != noResult
+	if published.Status == status && hasOutput {
+		return published
+	}
+	return service.Result{Status: status, Output: check.Shorten(output, maxOutput)}
 }
 
 // nodeRecord returns the checks, tagged addresses, maintenance and drain of the node, as an instance

@@ -188,18 +188,7 @@ func (r *Registry) save() error {
 		return nil // a restart loses nothing that a client has set
 	}
 
-	// A saved report changes only with the status of its ttl check, not with each new output.
-	reports := map[string]report{}
-	for _, c := range checks {
-		if c.Type != definition.TypeTTL || c.Since.IsZero() {
-			continue
-		}
-		reports[c.ID] = r.files.reports[c.ID]
-		if reports[c.ID].Status != c.Result.Status {
-			reports[c.ID] = report{c.Result.Status, c.Output}
-		}
-	}
-
+	reports := r.reportsToSave(checks)
 	journalID := r.files.journal.next(len(reports) > 0)
 	r.saveResults(checks, journalID)
 
@@ -222,6 +211,23 @@ func (r *Registry) save() error {
 	}
 	r.files.reports = reports
 	return err
+}
+
+// reportsToSave returns the report of each ttl check that has a result. A report that is already saved
+// is replaced only if the status has changed, not for each new output. The caller holds files.mu.
+func (r *Registry) reportsToSave(checks []Check) map[string]report {
+	reports := map[string]report{}
+	for _, c := range checks {
+		if c.Type != definition.TypeTTL || c.Since.IsZero() {
+			continue
+		}
+		if onDisk := r.files.reports[c.ID]; onDisk.Status == c.Result.Status {
+			reports[c.ID] = onDisk
+		} else {
+			reports[c.ID] = report{c.Result.Status, c.Output}
+		}
+	}
+	return reports
 }
 
 // Stop saves the latest results. The files do not change afterwards.

@@ -253,46 +253,16 @@ func (r *Registry) instance(s definition.Service, checks []Check) service.Instan
 		Resolved: r.hosts[s.Address],
 	}
 
-	// The first check with the worst status gives the instance its status and output.
-	for _, c := range checks {
-		status := c.Result.Status
-		output := c.Name + ": " + check.Shorten(c.Output, maxOutput)
-		if c.Since.IsZero() {
-			// The check has no result yet. If it ran before a quick restart of the agent, it does not
-			// make the instance worse than it was then.
-			output = c.Name + ": " + noResult
-			if known && status.Worse(last.Status) && r.resumed[c.ID] {
-				status = last.Status
-				output = last.Output
-			}
-		} else {
-			delete(r.resumed, c.ID)
-		}
-		if status.Worse(i.Status) {
-			i.Status = status
-			i.Output = output
-		}
-	}
-
+	r.applyChecks(&i, checks, &last, known)
 	if r.leases[s.ID].evict() && i.Status != service.Critical {
 		i.Status = service.Critical
 		i.Output = "the candidate of a rollout has failed"
 	}
-
-	// Maintenance overrides any status. If several kinds apply, the last call gives the reason.
-	maintain := func(order state, code service.MaintenanceCode) {
-		if order.Maintenance {
-			i.Status = service.Maintenance
-			i.MaintenanceCode = code
-			i.Output = check.Shorten(order.Reason, maxOutput)
-		}
+	if order, code := r.maintenanceOrder(s.ID, s.Name); order.Maintenance {
+		i.Status = service.Maintenance
+		i.MaintenanceCode = code
+		i.Output = check.Shorten(order.Reason, maxOutput)
 	}
-	maintain(r.hold, service.AwaitsHandlers)
-	if s.ID != "" { // a service may be named like the record of the node
-		maintain(r.held[s.Name], service.AwaitsRelease)
-	}
-	maintain(r.states[""], service.ByOperator)
-	maintain(r.states[s.ID], service.ByOperator)
 
 	i.Since = last.Since
 	if !known || last.Status != i.Status {
@@ -308,6 +278,46 @@ func (r *Registry) instance(s definition.Service, checks []Check) service.Instan
 	inheritedMaintenance := i.Status == service.Maintenance && !r.states[s.ID].Maintenance
 	describe(&i, s, checks, last, inheritedMaintenance)
 	return i
+}
+
+// applyChecks gives an instance the status and output of the first of its worst checks. If known is
+// true, last is the instance as it was last published. The caller holds mu.
+func (r *Registry) applyChecks(i *service.Instance, checks []Check, last *service.Instance, known bool) {
+	for _, c := range checks {
+		status := c.Result.Status
+		var output string
+		switch {
+		case !c.Since.IsZero(): // the check has a result
+			output = c.Name + ": " + check.Shorten(c.Output, maxOutput)
+			delete(r.resumed, c.ID)
+		case known && status.Worse(last.Status) && r.resumed[c.ID]:
+			// The check has not run since a quick restart of the agent. Until it has, it does not make
+			// the instance worse than it was before the restart.
+			status = last.Status
+			output = last.Output
+		default:
+			output = c.Name + ": " + noResult
+		}
+
+		if status.Worse(i.Status) {
+			i.Status = status
+			i.Output = output
+		}
+	}
+}
+
+// maintenanceOrder returns the order that keeps a service in maintenance, and its cause. The first
+// case that applies wins. If none does, order.Maintenance is false. The caller holds mu.
+func (r *Registry) maintenanceOrder(id, name string) (order state, code service.MaintenanceCode) {
+	switch {
+	case r.states[id].Maintenance:
+		return r.states[id], service.ByOperator
+	case r.states[""].Maintenance: // the whole node
+		return r.states[""], service.ByOperator
+	case id != "" && r.held[name].Maintenance: // the record of the node has no ID, but may share a name
+		return r.held[name], service.AwaitsRelease
+	}
+	return r.hold, service.AwaitsHandlers
 }
 
 // updating reports whether an update is the only reason why a service is out of traffic: the

@@ -122,25 +122,35 @@ func (r *Registry) restoreResults() {
 	}
 
 	now := time.Now()
-	recent := now.Sub(previous.Time).Abs() <= maxResultAge
-	r.absent = len(r.allChecks()) > 0 && (!recent || r.wasAbsent(now, previous))
+	tooOld := now.Sub(previous.Time).Abs() > maxResultAge
+	r.absent = len(r.allChecks()) > 0 && (tooOld || r.wasAbsent(now, previous))
 	for _, c := range r.allChecks() {
-		if r.absent && c.Type != definition.TypeTTL {
+		if tooOld {
+			r.forgetPublished(c.ServiceID) // the published status is as old as the results
+		}
+
+		switch {
+		case c.Type == definition.TypeTTL:
+			r.restoreResult(c, previous, now)
+		case tooOld:
 			r.checks.Discard(c.ID)
-		}
-
-		// If the results are too old, so are the instances that the last run has published. Forget the
-		// instance of this check, or all instances for a check of the node.
-		if !recent {
-			delete(r.last, c.ServiceID)
-			if c.ServiceID == "" {
-				clear(r.last)
-			}
-		}
-
-		if recent || c.Type == definition.TypeTTL {
+		case r.absent:
+			// After a shorter absence, restoreResult records only when the check had failed.
+			r.checks.Discard(c.ID)
+			r.restoreResult(c, previous, now)
+		default: // a quick restart
 			r.restoreResult(c, previous, now)
 		}
+	}
+}
+
+// forgetPublished forgets the instance that the last run has published for a service. The empty ID
+// stands for the node, whose checks affect all instances. The caller holds mu.
+func (r *Registry) forgetPublished(serviceID string) {
+	if serviceID == "" {
+		clear(r.last)
+	} else {
+		delete(r.last, serviceID)
 	}
 }
 

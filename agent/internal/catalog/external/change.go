@@ -193,14 +193,13 @@ const listHint = " ('gossip service ls -all' lists all services)"
 // cannot know whether the key exists then refuses the write, instead of reporting success.
 func (d Deregistration) Plan(store kv.Reader) (Change, error) {
 	p := newPlanner(store, d.Name)
-	switch {
-	case !d.MustExist:
-		// A missing node or service is not an error.
-	case d.ServiceID != "" && !slices.Contains(p.keys, key(p.Node, kindService, d.ServiceID)):
-		p.fail(fmt.Errorf("cannot find %s on the external node %s%s",
-			definition.Printable(d.ServiceID), p.Node, listHint))
-	case !p.Exists:
-		p.fail(fmt.Errorf("cannot find the external node %s%s", p.Node, listHint))
+	if d.MustExist {
+		if d.ServiceID != "" && !slices.Contains(p.keys, key(p.Node, kindService, d.ServiceID)) {
+			p.fail(fmt.Errorf("cannot find %s on the external node %s%s",
+				definition.Printable(d.ServiceID), p.Node, listHint))
+		} else if !p.Exists {
+			p.fail(fmt.Errorf("cannot find the external node %s%s", p.Node, listHint))
+		}
 	}
 
 	switch {
@@ -221,7 +220,9 @@ func (d Deregistration) Plan(store kv.Reader) (Change, error) {
 		// Remove the whole node, which affects all its services.
 		p.affect("")
 		p.Writes = []api.KVWrite{{Key: Prefix + p.Node + "/", Prefix: true, Delete: true}}
-		if !p.Exists { // the prefix matches no known key, so also name a key; see above
+		if !p.Exists {
+			// The prefix matches no known key. Name one key, so that the store has a write to refuse
+			// if it cannot know whether the node exists.
 			p.delete(key(p.Node, kindNode, ""))
 		}
 	}

@@ -126,31 +126,40 @@ func New(cfg Config, store *view.Store) (*Bridge, error) {
 		return nil, fmt.Errorf("dns: %w", err)
 	}
 
-	// Connect the server to the bridge. The server does not open its addresses itself: Bridge.Start
-	// does, because it can wait for addresses that the host does not have yet.
-	server := cfg.Server
-	server.ListenLater = server.Addr != ""
-	if server.Signer, err = newSigner(cfg.SigningKeys, empty); err != nil {
+	signer, err := newSigner(cfg.SigningKeys, empty)
+	if err != nil {
 		return nil, fmt.Errorf("dns: %w", err)
 	}
-	b.signer.Store(server.Signer)
-	server.Source = b.source
-	server.Status = b.status
-	server.Distances = b.distances.Load
-	server.Keys = b.replication.keys.Load()
-	server.Transfers = b.replication.transfers
+	b.signer.Store(signer)
+
 	b.refusals = refusals{log: b.log, local: advertise.LocalNetworks, last: map[netip.Prefix]time.Time{}}
-	server.RecursionRefused = func(client netip.Addr) { b.refusals.add(client, time.Now()) }
-	server.Report = func(err error) {
-		b.log.Error("new DNS credentials are invalid; the old ones stay in use", "error", err)
-	}
-	if b.server, err = dnsserver.New(server); err != nil {
+	if b.server, err = dnsserver.New(b.serverConfig()); err != nil {
 		return nil, err
 	}
 
 	b.ctx, b.cancel = context.WithCancel(context.Background())
 	b.resumed, b.resume = context.WithTimeout(b.ctx, resumeLimit)
 	return b, nil
+}
+
+// serverConfig returns the settings for a DNS server that answers from this bridge.
+func (b *Bridge) serverConfig() dnsserver.Config {
+	// The server does not open its addresses itself: Bridge.Start does, because it can wait for
+	// addresses that the host does not have yet.
+	server := b.cfg.Server
+	server.ListenLater = server.Addr != ""
+
+	server.Signer = b.signer.Load()
+	server.Source = b.source
+	server.Status = b.status
+	server.Distances = b.distances.Load
+	server.Keys = b.replication.keys.Load()
+	server.Transfers = b.replication.transfers
+	server.RecursionRefused = func(client netip.Addr) { b.refusals.add(client, time.Now()) }
+	server.Report = func(err error) {
+		b.log.Error("new DNS credentials are invalid; the old ones stay in use", "error", err)
+	}
+	return server
 }
 
 // source returns the zone for queries. It contains its level of trust.
@@ -398,7 +407,7 @@ func (b *Bridge) apply(snap *view.Snapshot, others *zone.Sites) {
 	if lapsed {
 		b.lapsed.Store(true)
 	}
-	next, changed := b.edit(func(z *zone.Zone) *zone.Zone {
+	next, zoneChanged := b.edit(func(z *zone.Zone) *zone.Zone {
 		z = b.follower.update(z, snap, touched)
 		if others != nil {
 			z = z.WithSites(*others)
@@ -407,22 +416,25 @@ func (b *Bridge) apply(snap *view.Snapshot, others *zone.Sites) {
 	})
 	b.lapsed.Store(lapsed)
 
-	// Once the view is synced, the bridge is ready, and also serves the sockets that it has inherited.
-	unsynced := b.cfg.AwaitSync && !snap.Confidence.Synced
-	wasUnsynced := b.unsynced.Swap(unsynced)
-	if !unsynced {
+	readinessChanged := b.updateReadiness(snap)
+	if zoneChanged || readinessChanged {
+		b.changed.Store(time.Now().UnixNano())
+		b.replication.changed()
+		problems := next.Problems()
+		b.problems.Store(int64(len(problems)))
+		b.follower.report(problems)
+	}
+}
+
+// updateReadiness records whether the bridge must still wait for a synced view, and reports whether
+// that has changed. After the wait, the bridge also serves the sockets that it has inherited.
+func (b *Bridge) updateReadiness(snap *view.Snapshot) (changed bool) {
+	waiting := b.cfg.AwaitSync && !snap.Confidence.Synced
+	wasWaiting := b.unsynced.Swap(waiting)
+	if !waiting {
 		b.resume()
 	}
-	if !changed && wasUnsynced == unsynced {
-		return
-	}
-
-	// The serial or the readiness has changed.
-	b.changed.Store(time.Now().UnixNano())
-	b.replication.changed()
-	problems := next.Problems()
-	b.problems.Store(int64(len(problems)))
-	b.follower.report(problems)
+	return waiting != wasWaiting
 }
 
 // Build returns the zone of the newest view, without serving it.

@@ -20,13 +20,7 @@ type converter struct {
 // "held"). A member that has not changed since the previous call keeps its pointer, because readers
 // find changes by comparing pointers. If the list has a name twice, the first counts.
 func (c *converter) convert(list []api.Member) ([]*view.Member, view.Marks) {
-	// The list belongs to the caller, so duplicates are removed from a copy.
-	sameName := func(a, b api.Member) bool { return a.Name == b.Name }
-	for i := 1; i < len(list); i++ {
-		if list[i].Name == list[i-1].Name {
-			list = slices.CompactFunc(slices.Clone(list), sameName)
-		}
-	}
+	list = withoutDuplicates(list)
 
 	members := make([]*view.Member, len(list))
 	marks := map[string]view.Mark{}
@@ -57,6 +51,17 @@ func (c *converter) convert(list []api.Member) ([]*view.Member, view.Marks) {
 	c.members = members
 	c.marks = view.NewMarks(marks)
 	return c.members, c.marks
+}
+
+// withoutDuplicates returns a sorted list with only the first member of each name. If it must remove
+// a member, it does so in a copy.
+func withoutDuplicates(list []api.Member) []api.Member {
+	for i := 1; i < len(list); i++ {
+		if list[i].Name == list[i-1].Name {
+			return slices.CompactFunc(slices.Clone(list), func(a, b api.Member) bool { return a.Name == b.Name })
+		}
+	}
+	return list
 }
 
 func sortMembers(list []api.Member) {

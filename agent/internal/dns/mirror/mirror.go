@@ -151,9 +151,11 @@ func (m *Mirror) update(now time.Time, v client.View) (again time.Time) {
 
 	// After a reconnect, the list of any agent is distrusted for settleTime. Look again at the end of
 	// that time, unless the regular assessment comes first.
-	settledAt := v.Since.Add(settleTime)
-	if m.settling() && (!isSerf || settledAt.Before(again)) {
-		again = settledAt
+	if m.settling() {
+		settledAt := v.Since.Add(settleTime)
+		if again.IsZero() || settledAt.Before(again) {
+			again = settledAt
+		}
 	}
 	return again
 }

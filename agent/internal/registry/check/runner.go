@@ -150,27 +150,7 @@ func (r *Runner) Set(checks []definition.Check) {
 			delete(old, def.ID)
 			continue
 		}
-
-		c := &check{def: def, result: Result{Status: def.Status}}
-		if was != nil && was.def.ServiceID == def.ServiceID && was.def.Type == def.Type {
-			c.result = was.result
-			if was.def.HTTP != def.HTTP || was.def.TCP != def.TCP {
-				// A pass of the old target says nothing about the new one.
-				c.result.Passed = time.Time{}
-			}
-		}
-		c.reported = c.result
-		c.tracker.status = c.result.Status
-		r.checks[def.ID] = c
-
-		// The timer starts the first run, or expires a ttl check.
-		wait := rand.N(min(firstRun, max(def.Interval, time.Millisecond))) //nolint:gosec // spreads load
-		if def.Type == definition.TypeTTL {
-			wait = def.TTL
-			c.timerSet = time.Now()
-			c.expires = time.Now().Add(def.TTL)
-		}
-		c.timer = time.AfterFunc(wait, func() { r.start(c) })
+		r.add(def, was)
 	}
 
 	// The checks that remain in old were removed or replaced.
@@ -178,6 +158,31 @@ func (r *Runner) Set(checks []definition.Check) {
 		c.end()
 	}
 	r.wake()
+}
+
+// add creates a check, and starts its timer. was is the check that it replaces, or nil. The new check
+// inherits its result if both have the same service and type. The caller holds mu.
+func (r *Runner) add(def definition.Check, was *check) {
+	c := &check{def: def, result: Result{Status: def.Status}}
+	if was != nil && was.def.ServiceID == def.ServiceID && was.def.Type == def.Type {
+		c.result = was.result
+		if was.def.HTTP != def.HTTP || was.def.TCP != def.TCP {
+			// A pass of the old target says nothing about the new one.
+			c.result.Passed = time.Time{}
+		}
+	}
+	c.reported = c.result
+	c.tracker.status = c.result.Status
+	r.checks[def.ID] = c
+
+	// The timer starts the first run, or expires a ttl check.
+	wait := rand.N(min(firstRun, max(def.Interval, time.Millisecond))) //nolint:gosec // spreads load
+	if def.Type == definition.TypeTTL {
+		wait = def.TTL
+		c.timerSet = time.Now()
+		c.expires = time.Now().Add(def.TTL)
+	}
+	c.timer = time.AfterFunc(wait, func() { r.start(c) })
 }
 
 // end stops the check for good.
@@ -413,26 +418,31 @@ func (r *Runner) set(c *check, runStatus service.Status, output string) {
 	c.tracker.threshold(c.def, raw)
 	c.notePass(now, runStatus)
 	status := c.tracker.status
-	changed := status != c.result.Status
+	statusChanged := status != c.result.Status
 	c.result.Output = c.limitOutput(output)
-	if changed {
+	if statusChanged {
 		r.log(c, status)
 	}
 
-	if changed || c.result.Since.IsZero() {
+	if statusChanged || c.result.Since.IsZero() {
 		c.result.Status = status
 		c.result.Since = now
 	}
 
-	// A change of only the output is reported at most every outputDelay.
-	unreported := c.reported.Since.IsZero() ||
-		status != c.reported.Status ||
+	if statusChanged || obstacleEnded || c.reportOutdated(now) {
+		r.report(c)
+	}
+}
+
+// reportOutdated reports whether the result differs enough from the last one that Config.Changed got.
+// A change of only the output counts at most every outputDelay.
+func (c *check) reportOutdated(now time.Time) bool {
+	neverReported := c.reported.Since.IsZero()
+	stateDiffers := c.result.Status != c.reported.Status ||
 		c.result.Redirected != c.reported.Redirected ||
 		c.result.TimedOut() != c.reported.TimedOut()
 	outputDue := c.result.Output != c.reported.Output && now.Sub(c.reportedAt) >= outputDelay
-	if changed || obstacleEnded || unreported || outputDue {
-		r.report(c)
-	}
+	return neverReported || stateDiffers || outputDue
 }
 
 func (c *check) limitOutput(output string) string {

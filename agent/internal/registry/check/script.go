@@ -66,9 +66,10 @@ func (r *Runner) execScript(ctx context.Context, c definition.Check) (outcome, e
 	go func() { exited <- p.Wait() }()
 	ticker := time.NewTicker(printedPoll)
 	defer ticker.Stop()
+	var exitErr error
 	for running := true; running; {
 		select {
-		case err = <-exited:
+		case exitErr = <-exited:
 			running = false
 		case <-ctx.Done():
 			// The result does not wait for the end of the script, so clean up in the background.
@@ -96,15 +97,20 @@ func (r *Runner) execScript(ctx context.Context, c definition.Check) (outcome, e
 	cause := context.Cause(ctx)
 	cancel(nil)
 	p.Follow(ctx)
+	return scriptOutcome(string(output), exitErr, cause), exitErr
+}
 
+// scriptOutcome returns the outcome of a script that has exited. killReason is why the agent has
+// cancelled the script, or nil.
+func scriptOutcome(output string, exitErr, killReason error) outcome {
 	var exit *exec.ExitError
 	switch {
-	case err == nil:
-		return outcome{service.Passing, string(output)}, err
-	case cause != nil:
-		return outcome{service.Critical, cause.Error() + "\n" + string(output)}, err
-	case errors.As(err, &exit) && exit.ExitCode() == 1:
-		return outcome{service.Warning, cmp.Or(strings.TrimSpace(string(output)), err.Error())}, err
+	case exitErr == nil:
+		return outcome{service.Passing, output}
+	case killReason != nil:
+		return outcome{service.Critical, killReason.Error() + "\n" + output}
+	case errors.As(exitErr, &exit) && exit.ExitCode() == 1:
+		return outcome{service.Warning, cmp.Or(strings.TrimSpace(output), exitErr.Error())}
 	}
-	return outcome{service.Critical, string(output) + "\n" + err.Error()}, err
+	return outcome{service.Critical, output + "\n" + exitErr.Error()}
 }

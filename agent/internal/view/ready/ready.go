@@ -69,8 +69,9 @@ func (s Search) NameTaken() string {
 		"this agent joins when that member has stopped, or after 'gossip join' with another name in -node"
 }
 
-// Complete reports whether the agent can answer from its list of members. Time alone changes that at
-// WaitUntil, RejoinGrace after Met, and SurvivorWait after Resumed.
+// Complete reports whether the agent has searched long enough to answer from its list of members.
+// The result can change without an event, so callers must ask again at three times: WaitUntil,
+// Met + RejoinGrace, and Resumed + SurvivorWait.
 func (s Search) Complete(now time.Time) bool {
 	if s.Synced {
 		return true
@@ -78,25 +79,36 @@ func (s Search) Complete(now time.Time) bool {
 	if s.Predecessor.IsValid() {
 		return false // another agent still has this agent's name
 	}
+	return s.foundCluster(now) || s.mayAssumeAlone(now)
+}
 
-	// A member has answered. That is enough once the members of the last run have been tried, or
-	// after RejoinGrace. It is not while these are withheld because the host may have moved.
-	met := !s.Met.IsZero() && !s.Withheld
-	if met && (s.Contacted || now.Sub(s.Met) >= RejoinGrace) {
-		return true
+// foundCluster reports whether one member has answered, and the members of the agent's last run have
+// had their chance to answer, too.
+func (s Search) foundCluster(now time.Time) bool {
+	if s.Met.IsZero() {
+		return false // no member has answered
+	}
+	if s.Withheld {
+		return false // the host may have moved, so the agent has not tried its former members yet
+	}
+	return s.Contacted || now.Sub(s.Met) >= RejoinGrace
+}
+
+// mayAssumeAlone reports whether an agent that has not found its cluster may stop waiting for it.
+func (s Search) mayAssumeAlone(now time.Time) bool {
+	if s.Refused {
+		return false // a seed refuses this agent, which shows that a cluster runs
+	}
+	if now.Before(s.WaitUntil) {
+		return false // the members of the last run may still be booting
 	}
 
-	// Otherwise the agent may be alone. It does not assume so while a seed refuses it, which shows
-	// that a cluster runs, or while it waits for the members of its last run.
-	if s.Refused || now.Before(s.WaitUntil) {
-		return false
+	// If the last run was isolated, or had outlived all other members, the agent needs no answer from a
+	// seed. It only tries its former members, for at most SurvivorWait.
+	if survivor := !s.Resumed.IsZero(); survivor {
+		return s.Contacted || now.Sub(s.Resumed) >= SurvivorWait
 	}
-
-	// It must have tried these members and a seed. A survivor, whose last run was isolated or had
-	// outlived all others, needs no seed, and waits at most SurvivorWait.
-	triedAll := s.Contacted && s.Seeded
-	survivorHasWaited := !s.Resumed.IsZero() && (s.Contacted || now.Sub(s.Resumed) >= SurvivorWait)
-	return triedAll || survivorHasWaited
+	return s.Contacted && s.Seeded
 }
 
 // Outsider reports whether a seed refuses an agent that remembers no member. Its peers may then be new
@@ -198,11 +210,8 @@ func (s Search) awaitMajority(now time.Time, members []*view.Member, c *view.Con
 // Loading while it fetches the entries of members, Founder if no other agent has a store, or
 // Complete. The first case that applies decides.
 func (st Store) awaitEntries(now time.Time, s Search, c *view.Confidence) Stage {
-	// An agent that is joining others must wait for their entries. An agent that others join need
-	// not. A survivor, whose last run was isolated or had outlived all others, counts as joining until
-	// shortly after it has met a member.
-	survivorSearching := !s.Resumed.IsZero() && (s.Met.IsZero() || now.Sub(s.Met) < RejoinGrace)
-	joining := s.Joins > 0 || survivorSearching
+	// An agent that is joining others must wait for their entries. An agent that others join need not.
+	joining := s.joining(now)
 
 	// With the entries of all known members fetched, seeds have SeedWait to bring further members.
 	seedsMayAnswer := joining && !st.Fetched.IsZero() && now.Sub(st.Fetched) < SeedWait
@@ -239,4 +248,14 @@ func (st Store) awaitEntries(now time.Time, s Search, c *view.Confidence) Stage 
 		c.Await(view.WaitEntries, loading)
 	}
 	return st.Stage
+}
+
+// joining reports whether the agent is trying to join other members. An agent whose last run was
+// isolated, or had outlived all others, counts as joining until RejoinGrace after it has met a member.
+func (s Search) joining(now time.Time) bool {
+	if s.Joins > 0 {
+		return true
+	}
+	survivor := !s.Resumed.IsZero()
+	return survivor && (s.Met.IsZero() || now.Sub(s.Met) < RejoinGrace)
 }

@@ -25,9 +25,9 @@ type Hold struct {
 // applied is the last result of Apply. Thousands of members may be held, and marking them all again
 // made each change six times as expensive.
 type applied struct {
-	before, after view.Marks      // without and with the holds
-	lapsed        map[string]bool // lost members that are no longer held
-	next          time.Time       // no hold ends earlier
+	withoutHolds, withHolds view.Marks      // the marks that Apply got, and those that it returned
+	lapsed                  map[string]bool // lost members that are no longer held
+	firstHoldEnd            time.Time       // no hold ends earlier
 }
 
 // loss is the failure of a member that was alive.
@@ -40,7 +40,8 @@ type loss struct {
 // traffic, because the fault may be with the agent's own network. It returns the assessment with
 // these marks, and when to call it again because a hold may end; zero means never.
 func (h *Hold) Apply(now time.Time, members []*view.Member, a view.Assessment) (_ view.Assessment, next time.Time) {
-	changed := h.observe(now, members, a.Confidence.Isolated)
+	changed := h.observe(now, members)
+	h.trackIsolation(now, a.Confidence.Isolated)
 	if !a.Confidence.Isolated {
 		h.last = nil
 		return a, time.Time{}
@@ -48,48 +49,53 @@ func (h *Hold) Apply(now time.Time, members []*view.Member, a view.Assessment) (
 
 	// Usually only changed members are marked again. At the start of an isolation, and when a hold
 	// ends, all lost members are.
-	holdEnded := h.last != nil && !h.last.next.IsZero() && !now.Before(h.last.next)
+	holdEnded := h.last != nil && !h.last.firstHoldEnd.IsZero() && !now.Before(h.last.firstHoldEnd)
 	if h.last == nil || holdEnded {
-		h.last = &applied{before: a.Marks, after: a.Marks, lapsed: map[string]bool{}}
+		h.last = &applied{withoutHolds: a.Marks, withHolds: a.Marks, lapsed: map[string]bool{}}
 		changed = slices.Collect(maps.Keys(h.lost))
 	}
 
 	// Compute the mark of each member whose record or whose mark in the assessment has changed.
-	last := h.last
-	marks := map[string]view.Mark{}
-	for _, name := range append(changed, a.Marks.Changed(last.before)...) {
-		mark := a.Marks.Of(name)
-		l, lost := h.lost[name]
-		delete(last.lapsed, name)
-
-		until := latest(l.at, h.since).Add(h.Limit)
-		switch {
-		case !lost:
-			// The member keeps the mark of the assessment.
-		case !l.listed || !now.Before(until):
-			// The member may be alive, but it was removed from the list, or its time is over.
-			last.lapsed[name] = true
-		default:
-			mark.Held = true
-			mark.Until = until
-			mark.Reason = "held, because this agent appears isolated"
-			if last.next.IsZero() || until.Before(last.next) {
-				last.next = until
-			}
-		}
-		marks[name] = mark
+	updates := map[string]view.Mark{}
+	for _, name := range append(changed, a.Marks.Changed(h.last.withoutHolds)...) {
+		updates[name] = h.markMember(now, name, a.Marks.Of(name))
 	}
+	h.last.withoutHolds = a.Marks
+	h.last.withHolds = h.last.withHolds.With(updates)
 
-	last.before = a.Marks
-	last.after = last.after.With(marks)
-	a.Marks = last.after
-	a.Confidence.Lapsed = a.Confidence.Lapsed || len(last.lapsed) > 0
-	return a, last.next
+	a.Marks = h.last.withHolds
+	a.Confidence.Lapsed = a.Confidence.Lapsed || len(h.last.lapsed) > 0
+	return a, h.last.firstHoldEnd
 }
 
-// observe records new losses, and forgets those that are too old to be held. It returns the names of
-// the members that have changed.
-func (h *Hold) observe(now time.Time, members []*view.Member, isolated bool) (changed []string) {
+// markMember adds a hold to the mark of a member that is lost and may still be held. It records in
+// h.last when that hold ends, or that it has lapsed.
+func (h *Hold) markMember(now time.Time, name string, mark view.Mark) view.Mark {
+	delete(h.last.lapsed, name)
+	l, lost := h.lost[name]
+	if !lost {
+		return mark
+	}
+
+	until := latest(l.at, h.since).Add(h.Limit)
+	if !l.listed || !now.Before(until) {
+		// The member may be alive, but it was removed from the list, or its time is over.
+		h.last.lapsed[name] = true
+		return mark
+	}
+
+	if h.last.firstHoldEnd.IsZero() || until.Before(h.last.firstHoldEnd) {
+		h.last.firstHoldEnd = until
+	}
+	mark.Held = true
+	mark.Until = until
+	mark.Reason = "held, because this agent appears isolated"
+	return mark
+}
+
+// observe records which members were lost or have returned since the last call. It returns the names
+// of all members that have changed.
+func (h *Hold) observe(now time.Time, members []*view.Member) (changed []string) {
 	if h.lost == nil {
 		h.lost = map[string]loss{}
 	}
@@ -109,10 +115,14 @@ func (h *Hold) observe(now time.Time, members []*view.Member, isolated bool) (ch
 		}
 	}
 	h.members = members
+	return changed
+}
 
+// trackIsolation records when an isolation began, and forgets the losses that are too old to be held.
+func (h *Hold) trackIsolation(now time.Time, isolated bool) {
 	// While an isolation continues, no loss is forgotten.
 	if isolated && !h.since.IsZero() {
-		return changed
+		return
 	}
 
 	// There is no isolation, or it begins with this call. Only the recent losses can belong to it.
@@ -121,5 +131,4 @@ func (h *Hold) observe(now time.Time, members []*view.Member, isolated bool) (ch
 	if isolated {
 		h.since = now
 	}
-	return changed
 }

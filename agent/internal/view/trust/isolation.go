@@ -125,15 +125,20 @@ func (t *Tracker) minority(now time.Time) string {
 	// within Burst of the last failure: if no further failures follow, the polls are wrong.
 	mostMissPolls := l.majoritySilent() && now.Sub(l.lastOpened) <= Burst
 	mostLost := len(l.open) > remaining || mostMissPolls
+	if !mostLost {
+		l.minority = false
+		return ""
+	}
 
 	// If the host of a lost member refuses connections, the network works, which explains the loss.
 	// So a partition needs enough unexplained losses, or a lost member whose service port accepts:
-	// then the refusals may come from a firewall. An agent that is already in the minority stays so.
+	// then the refusals may come from a firewall.
 	likePartition := l.unexplained > remaining || l.accepting
-	l.minority = mostLost && (l.minority || likePartition)
-	if !l.minority {
+	alreadyInMinority := l.minority
+	if !likePartition && !alreadyInMinority {
 		return ""
 	}
+	l.minority = true
 
 	const remedy = "; if they are gone for good, remove them with 'gossip force-leave NAME'"
 	switch {
@@ -165,30 +170,40 @@ func (t *Tracker) silence(now time.Time) string {
 		return ""
 	}
 
-	// Count the listed members and those from before a restart, except those known to be gone.
-	silent := t.visible + t.failed
+	known := t.visible + t.failed
+	gone := 0
 	for _, p := range t.peers {
-		if p.unseen() {
-			silent++
+		if p.unseen() { // it is not listed, but known from before a restart
+			known++
 		}
-
-		// A member is known to be gone if it failed while this agent reached its cluster (settled), or
-		// if its host refuses connections. A refusal counts if agents have ended, or if the member is
-		// only known from before a restart. It also counts if others were heard long after the first
-		// refusal, because then no firewall rejects all of this agent's packets.
-		explained := false
-		if p.explainedByRefusal(now) {
-			explained = ended || p.unseen() || t.contact.Sub(p.firstRefused) >= t.cfg.Quiet
-		}
-		if p.present() && (p.settled || explained) {
-			silent--
+		if p.present() && t.knownGone(now, p, ended) {
+			gone++
 		}
 	}
 
+	silent := known - gone
 	if silent < minSilent {
 		return ""
 	}
 	return fmt.Sprintf("no sign of life from any of %d other members since %s", silent, heard.Format(time.TimeOnly))
+}
+
+// knownGone reports whether a member is silent because its agent is gone, so that its silence is no
+// sign of an isolation. agentsEnded means that refused connections come from hosts whose agents have
+// ended, and not from a firewall.
+func (t *Tracker) knownGone(now time.Time, p *peer, agentsEnded bool) bool {
+	if p.settled {
+		return true // it failed while this agent reached its cluster
+	}
+	if !p.explainedByRefusal(now) {
+		return false
+	}
+
+	// Its host refuses connections. That is enough for a member that is only known from before a
+	// restart. For any other, the refusal must not come from a firewall that rejects all packets of
+	// this agent. There is no such firewall if other members were heard long after the first refusal.
+	othersHeardLater := t.contact.Sub(p.firstRefused) >= t.cfg.Quiet
+	return p.unseen() || agentsEnded || othersHeardLater
 }
 
 func latest(a, b time.Time) time.Time {

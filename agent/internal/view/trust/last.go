@@ -375,9 +375,9 @@ func (t *Tracker) withLastHold(name string, p *peer, mark view.Mark) view.Mark {
 
 	mark.Held = true
 	mark.Until = t.lastHoldEnd(p)
-	if p.lastInstanceVerdict != nil {
-		mark.Down = p.lastInstanceVerdict.Down
-		mark.Reached = p.lastInstanceVerdict.Reached
+	if verdict != nil {
+		mark.Down = verdict.Down
+		mark.Reached = verdict.Reached
 	}
 	return mark
 }

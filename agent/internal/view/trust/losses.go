@@ -160,33 +160,45 @@ func (t *Tracker) withHold(now time.Time, name string, p *peer, mark view.Mark) 
 		return mark
 	}
 
-	verdict := p.verdict // nil until its ports have been probed
-	switch {
-	case verdict == nil && !p.lost.After(t.restored):
-		// It was lost before the restart, and the last run may have found it dead.
+	reason, held := t.holdReason(p)
+	if !held {
 		return mark
-	case verdict == nil && !t.isolated && !t.losses.majoritySilent():
-		mark.Reason = "held while this agent tests whether it reaches its cluster"
-	case verdict == nil:
-		mark.Reason = "held while this agent tests the ports of its services"
-	case verdict.Reached != "":
-		mark.Reason = "held, because its services accept connections"
-	case !verdict.Held:
-		return mark
-	case !t.isolated && !p.unexplained:
-		// Its host refuses connections, and no port accepts, so nothing runs there.
-		return mark
-	default:
-		mark.Reason = "held, because this agent appears isolated"
 	}
 
 	mark.Held = true
+	mark.Reason = reason
 	mark.Until = until
-	if verdict != nil {
-		mark.Down = verdict.Down
-		mark.Reached = verdict.Reached
+	if p.verdict != nil {
+		mark.Down = p.verdict.Down
+		mark.Reached = p.verdict.Reached
 	}
 	return mark
+}
+
+// holdReason decides whether the instances of a lost member keep their traffic, and returns the reason
+// that users see.
+func (t *Tracker) holdReason(p *peer) (reason string, held bool) {
+	if p.verdict == nil { // its ports have not been probed yet
+		switch {
+		case !p.lost.After(t.restored):
+			// It was lost before this agent restarted, and the last run may have found it dead.
+			return "", false
+		case !t.isolated && !t.losses.majoritySilent():
+			return "held while this agent tests whether it reaches its cluster", true
+		}
+		return "held while this agent tests the ports of its services", true
+	}
+
+	switch {
+	case p.verdict.Reached != "":
+		return "held, because its services accept connections", true
+	case !p.verdict.Held:
+		return "", false
+	case !t.isolated && !p.unexplained:
+		// Its host refuses connections, and no port accepts, so nothing runs there.
+		return "", false
+	}
+	return "held, because this agent appears isolated", true
 }
 
 // remaining reports whether an isolated agent has had no sign of its lost members for so long that

@@ -62,10 +62,10 @@ type suspect struct {
 //   - Any other is held only if no other instance of its service gets traffic, here or by failover.
 //   - An agent that is alone, and reaches no port, holds all: its own network may be down.
 func DecideHolds(e Evidence) map[string]Verdict {
-	// served has the services that live nodes provide, and shared the addresses of these nodes.
-	// suspects are the instances of lost members. verdicts begins with an empty one for each member.
-	served, shared := e.survivors()
-	suspects, verdicts, replaced := e.suspects(shared)
+	served, liveAddrs := e.survivors() // the services and the addresses of live nodes
+
+	// The suspects are the instances of lost members. Each such member begins with an empty verdict.
+	suspects, verdicts, replaced := e.suspects(liveAddrs)
 
 	// A port that accepts shows that this agent's network works, and its instance serves.
 	alone := e.Alone
@@ -76,24 +76,21 @@ func DecideHolds(e Evidence) map[string]Verdict {
 		}
 	}
 
+	// Sort the instances of each member into those that keep their traffic and those that are down.
 	down := map[string][]string{}
 	reached := map[string][]string{}
 	held := map[string]bool{}
 	for _, s := range suspects {
 		switch {
 		case s.port == Untested:
-			delete(verdicts, s.member)
+			delete(verdicts, s.member) // too early for a verdict
 		case s.port == Accepts:
 			held[s.member] = true
 			reached[s.member] = append(reached[s.member], s.id)
-		case alone:
+		case alone || e.isLastResort(s, served):
 			held[s.member] = true
-		case s.port == Refuses && s.checked: // its own check would fail
+		default:
 			down[s.member] = append(down[s.member], s.id)
-		case served[s.service] || e.Failover(s.service): // the traffic has another place to go
-			down[s.member] = append(down[s.member], s.id)
-		default: // the last resort of its service
-			held[s.member] = true
 		}
 	}
 
@@ -106,6 +103,15 @@ func DecideHolds(e Evidence) map[string]Verdict {
 		}
 	}
 	return verdicts
+}
+
+// isLastResort reports whether an instance whose port does not accept must keep its traffic, because
+// the traffic has no other place to go. served has the services for which another instance works.
+func (e Evidence) isLastResort(s suspect, served map[string]bool) bool {
+	if s.port == Refuses && s.checked {
+		return false // its own check would fail
+	}
+	return !served[s.service] && !e.Failover(s.service)
 }
 
 // survivors returns the services that live nodes serve, and the addresses of these nodes and
