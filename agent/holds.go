@@ -25,6 +25,24 @@ const uninstalledReason = entries.HoldReason +
 // before has the instances from before this start or reload. Call await when the handlers of cfg
 // are running: await starts goroutines that end each hold after the install.
 func (a *Agent) holdUninstalled(cfg Config, before []service.Instance) (await func()) {
+	var held []string
+	for _, name := range uninstalledServices(cfg, before) {
+		newlyHeld := a.services.HoldService(name, uninstalledReason)
+		if newlyHeld {
+			held = append(held, name)
+		}
+	}
+
+	return func() {
+		for _, name := range held {
+			a.endHoldAfterInstall(name)
+		}
+	}
+}
+
+// uninstalledServices returns the names of the services that must wait for the install of their
+// release. before has the instances from before this start or reload. A name may appear twice.
+func uninstalledServices(cfg Config, before []service.Instance) []string {
 	specs, _, _ := handler.SplitEntries(cfg.EventHandlers) // they are validated
 
 	// Find the services that are new on this host, and have a handler for their release.
@@ -45,20 +63,7 @@ func (a *Agent) holdUninstalled(cfg Config, before []service.Instance) (await fu
 			names = append(names, i.Name)
 		}
 	}
-
-	var held []string
-	for _, name := range names {
-		newlyHeld := a.services.HoldService(name, uninstalledReason)
-		if newlyHeld {
-			held = append(held, name)
-		}
-	}
-
-	return func() {
-		for _, name := range held {
-			a.endHoldAfterInstall(name)
-		}
-	}
+	return names
 }
 
 // endHoldAfterInstall waits in the background until the handlers have installed the release of a

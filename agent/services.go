@@ -4,10 +4,12 @@ import (
 	"context"
 	"path/filepath"
 
+	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/go-metrics"
 
 	"github.com/gossip/gossip/agent/internal/cluster/peer"
 	"github.com/gossip/gossip/agent/internal/dns/dnsbridge"
+	"github.com/gossip/gossip/agent/internal/entries"
 	"github.com/gossip/gossip/agent/internal/registry"
 	"github.com/gossip/gossip/agent/internal/registry/check"
 	"github.com/gossip/gossip/agent/internal/update"
@@ -26,7 +28,7 @@ func (a *Agent) servicesFile() string {
 
 // startServices starts the checks of this agent's services and publishes them.
 func (a *Agent) startServices() {
-	cfg := registry.Config{
+	registryCfg := registry.Config{
 		Path:            a.servicesFile(),
 		Admit:           a.catalog.Admit,
 		Publish:         a.publisher(),
@@ -39,10 +41,10 @@ func (a *Agent) startServices() {
 		Unusable:        a.dataDirErr,
 		Address:         a.cluster.Address().String(),
 	}
-	a.services = registry.New(cfg)
+	a.services = registry.New(registryCfg)
 
 	checks := check.New(check.Config{
-		Log: cfg.Log,
+		Log: registryCfg.Log,
 		Changed: func(id string, result check.Result) {
 			metrics.IncrCounter([]string{"gossip", "checks", "changed"}, 1)
 			a.services.Changed(id, result)
@@ -61,20 +63,14 @@ func (a *Agent) startServices() {
 	// A hold keeps a service out of traffic, here until its release is installed. Begin all holds
 	// before the registry publishes anything. The goroutines that end them are deferred until the
 	// registry runs.
-	awaitInstalls := a.holdUninstalled(a.cfg, cfg.Before)
+	awaitInstalls := a.holdUninstalled(a.cfg, registryCfg.Before)
 	defer awaitInstalls()
 
 	// With await_entry_handlers, a host that was away holds all services until it has caught up:
 	// its entry handlers must first apply the changes that it has missed.
 	a.awaitsHandlers = a.cfg.AwaitEntryHandlers
 	if a.awaitsHandlers {
-		traffic := trafficHolds{Registry: a.services, installs: a.installs, endAfterInstall: a.endHoldAfterInstall}
-
-		// cfg.Before has the instances that the last run has left in the store. If there are none
-		// although the agent has services, the services count as withdrawn.
-		published := len(cfg.Before) > 0
-		withdrawn := !published && a.services.HasServices()
-		a.catchUp = a.kv.NewCatchUp(traffic, published, withdrawn)
+		a.catchUp = a.newCatchUp(registryCfg.Before)
 		defer a.life.Go(func() { a.catchUp.Run(a.life) })
 	}
 
@@ -85,6 +81,18 @@ func (a *Agent) startServices() {
 	})
 	a.life.Go(func() { a.services.Run(a.life) })
 	a.startUpdates()
+}
+
+// newCatchUp takes the services out of traffic, unless the agent has merely restarted. before has the
+// instances that the last run of this agent has left in the store.
+func (a *Agent) newCatchUp(before []service.Instance) *entries.CatchUp {
+	traffic := trafficHolds{Registry: a.services, installs: a.installs, endAfterInstall: a.endHoldAfterInstall}
+
+	// If the agent has services, but the store has none of its instances, they count as withdrawn. The
+	// host must then catch up, however briefly it was away.
+	published := len(before) > 0
+	withdrawn := !published && a.services.HasServices()
+	return a.kv.NewCatchUp(traffic, published, withdrawn)
 }
 
 // checkWorker runs the check of a worker, and returns its status and output. If the installer's
@@ -104,30 +112,34 @@ func (a *Agent) checkWorker(ctx context.Context, name string, last service.Statu
 // way to warn a user who registers by a configuration file or by Consul's API.
 func (a *Agent) publisher() func([]service.Instance) {
 	log := a.logs.Logger("services")
-	warned := map[string]bool{}
+	var warned map[string]bool
 	return func(instances []service.Instance) {
 		a.catalog.Publish(instances)
+		warned = a.warnOfLoopback(log, instances, warned)
+	}
+}
 
-		// The set is rebuilt each time, so that it forgets instances that are gone or corrected.
-		warnedBefore := warned
-		warned = map[string]bool{}
-		self, listed := a.View().Roster().Member(a.cfg.NodeName)
-		if !listed {
-			return
+// warnOfLoopback logs a warning for each instance with a loopback address, unless its ID is in warned.
+// It returns the IDs of all instances with such an address, for the next call.
+func (a *Agent) warnOfLoopback(log hclog.Logger, instances []service.Instance, warned map[string]bool) map[string]bool {
+	self, listed := a.View().Roster().Member(a.cfg.NodeName)
+	if !listed {
+		return nil
+	}
+
+	loopback := map[string]bool{}
+	for n := range instances {
+		instance := &instances[n]
+		if !view.HostOnly(self.Addr, instance) {
+			continue
 		}
-
-		for n := range instances {
-			instance := &instances[n]
-			if !view.HostOnly(self.Addr, instance) {
-				continue
-			}
-			warned[instance.ID] = true
-			if !warnedBefore[instance.ID] {
-				log.Warn("a service has a loopback address, so clients on other hosts cannot use it",
-					"id", instance.ID, "address", instance.Address)
-			}
+		loopback[instance.ID] = true
+		if !warned[instance.ID] {
+			log.Warn("a service has a loopback address, so clients on other hosts cannot use it",
+				"id", instance.ID, "address", instance.Address)
 		}
 	}
+	return loopback
 }
 
 // earlyEntries returns messages with the newest entries of this agent's instances, which members should

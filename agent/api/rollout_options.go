@@ -23,7 +23,11 @@ func (o RolloutOptions) Complete() (RolloutOptions, error) {
 	if o.Drain == nil && !o.NoDrain {
 		o.Drain = new(Duration(DefaultRolloutDrain))
 	}
+	return o, o.validate()
+}
 
+// validate returns the first mistake in options whose defaults are filled in.
+func (o RolloutOptions) validate() error {
 	var drain Duration
 	if o.Drain != nil {
 		drain = *o.Drain
@@ -31,27 +35,27 @@ func (o RolloutOptions) Complete() (RolloutOptions, error) {
 
 	switch {
 	case o.Service == "" && len(o.ServiceTags) > 0:
-		return o, errors.New("tags of a service require the name of the service")
+		return errors.New("tags of a service require the name of the service")
 	case o.Service == "" && len(o.Tags) == 0 && len(o.Members) == 0:
-		return o, errors.New("no member is selected: name a service, tags or members")
+		return errors.New("no member is selected: name a service, tags or members")
 	case o.OnFailure != OnFailureRollback && o.OnFailure != OnFailurePause:
-		return o, fmt.Errorf("invalid on-failure %q: use rollback or pause", o.OnFailure)
+		return fmt.Errorf("invalid on-failure %q: use rollback or pause", o.OnFailure)
 	case o.NoDrain && drain != 0:
-		return o, errors.New("drain and no-drain exclude each other")
+		return errors.New("drain and no-drain exclude each other")
 	case o.PauseAfter < 0:
-		return o, fmt.Errorf("invalid pause-after %d: use the number of a wave, from 1", o.PauseAfter)
+		return fmt.Errorf("invalid pause-after %d: use the number of a wave, from 1", o.PauseAfter)
 	case o.MaxErrors != "" && o.Service == "":
-		return o, errors.New("max-errors requires the name of the service")
+		return errors.New("max-errors requires the name of the service")
 	case o.Deploy && o.Service == "":
-		return o, errors.New("a deploy requires the name of the service")
+		return errors.New("a deploy requires the name of the service")
 	case o.Restart && o.Repair, (o.Restart || o.Repair) && !o.Deploy:
-		return o, errors.New("restart and repair exclude each other, and require a deploy")
+		return errors.New("restart and repair exclude each other, and require a deploy")
 	case slices.Contains(o.IgnoreChecks, ""):
-		return o, errors.New("a check to ignore needs an ID or a name")
+		return errors.New("a check to ignore needs an ID or a name")
 	}
 
 	if _, err := o.ErrorShare(); err != nil {
-		return o, err
+		return err
 	}
 
 	durations := []struct {
@@ -64,15 +68,15 @@ func (o RolloutOptions) Complete() (RolloutOptions, error) {
 	}
 	for _, d := range durations {
 		if d.value < 0 || d.value > maxRolloutDuration {
-			return o, fmt.Errorf("invalid %s %v: use a time between 0s and 24h", d.option, d.value)
+			return fmt.Errorf("invalid %s %v: use a time between 0s and 24h", d.option, d.value)
 		}
 	}
 
 	if _, err := parseAmount(o.MaxUnavailable); err != nil {
-		return o, fmt.Errorf("invalid max-unavailable: %w", err)
+		return fmt.Errorf("invalid max-unavailable: %w", err)
 	}
 	_, err := parseWaves(o.Waves)
-	return o, err
+	return err
 }
 
 // ErrorShare returns MaxErrors as a number below 1; 0 if it is not set.

@@ -213,12 +213,18 @@ func (c *Client) checkKeyByCounts(ctx context.Context, command, key string) ([]a
 		return nil, err
 	}
 
-	withKey := list.Keys[key] // the number of members that have the key
-	if withKey == 0 && command != api.CommandInstallKey {
+	if list.Keys[key] == 0 && command != api.CommandInstallKey {
 		return nil, nil // no member can use or remove a key that it lacks
 	}
 
-	var risks []api.KeyRisk
+	risks := append(countedKeyRisks(list, command, key), memberKeyRisks(members, command)...)
+	sort.Slice(risks, func(i, j int) bool { return risks[i].Member < risks[j].Member })
+	return risks, nil
+}
+
+// countedKeyRisks returns the risks of a key command that the list of keys shows. That list has only
+// counts, so each risk says how many members it affects, but not which.
+func countedKeyRisks(list api.KeyResponse, command, key string) (risks []api.KeyRisk) {
 	addCount := func(n int, reason, text string) {
 		if n > 0 {
 			risks = append(risks, api.KeyRisk{
@@ -229,7 +235,7 @@ func (c *Client) checkKeyByCounts(ctx context.Context, command, key string) ([]a
 		}
 	}
 
-	// The list of keys has only counts, so these risks name no member.
+	withKey := list.Keys[key] // the number of members that have the key
 	addCount(list.NumNodes-list.NumResp, api.KeyMemberAbsent, "do not answer")
 	if command == api.CommandRemoveKey {
 		// A member refuses to remove the key with which it encrypts. It is locked out only if other
@@ -241,9 +247,12 @@ func (c *Client) checkKeyByCounts(ctx context.Context, command, key string) ([]a
 		listedTheirKeys := list.NumResp - list.NumErr
 		addCount(listedTheirKeys-withKey, api.KeyMissing, "do not have the key")
 	}
+	return risks
+}
 
-	// A failed member misses the command. A member without a keyring file would return to its old
-	// key at a restart.
+// memberKeyRisks returns the risks of a key command for single members. A failed member misses the
+// command. A member without a keyring file would return to its old key at a restart.
+func memberKeyRisks(members []api.Member, command string) (risks []api.KeyRisk) {
 	for _, m := range members {
 		switch {
 		case m.Status == api.StatusFailed:
@@ -256,7 +265,5 @@ func (c *Client) checkKeyByCounts(ctx context.Context, command, key string) ([]a
 			})
 		}
 	}
-
-	sort.Slice(risks, func(i, j int) bool { return risks[i].Member < risks[j].Member })
-	return risks, nil
+	return risks
 }

@@ -634,14 +634,9 @@ func (d *deploy) verifyOnce(ctx context.Context, deadline time.Time) (done bool,
 		return true, d.overtakenError()
 	}
 
-	notReadyErr := d.status.Complete()
-	mayStillRepair := d.ownRollout == nil
-	if notReadyErr == nil && mayStillRepair && time.Now().Before(deadline) {
-		// All hosts look ready, but a container that is still starting may yet need a repair.
-		notReadyErr = d.checkStarting()
-	}
-
-	// A host that differs from a fresh install (drift) counts as ready, but may need a repair.
+	// Readiness and repair are separate questions. A host that differs from a fresh install (drift)
+	// counts as ready, but may need a repair.
+	notReadyErr := d.checkReady(deadline)
 	needsRepair := d.repairable()
 	if notReadyErr == nil && !needsRepair {
 		d.noteResult()
@@ -667,6 +662,20 @@ func (d *deploy) verifyOnce(ctx context.Context, deadline time.Time) (done bool,
 		return !again, err
 	}
 	return true, d.finish(ctx)
+}
+
+// checkReady returns nil if all hosts run the release, and otherwise the reason to wait.
+func (d *deploy) checkReady(deadline time.Time) error {
+	if err := d.status.Complete(); err != nil {
+		return err
+	}
+
+	// A container that is still starting may yet fail, and need a repair. Waiting for it is useful only
+	// if this call of Deploy has not used its one rollout.
+	if d.ownRollout == nil && time.Now().Before(deadline) {
+		return d.checkStarting()
+	}
+	return nil
 }
 
 // overtaken reports whether another release was announced after this one.

@@ -54,10 +54,12 @@ func (d *deploy) failure(r api.Rollout) error {
 func (d *deploy) stateAfterRollback(r api.Rollout) string {
 	var stuck []string // hosts that may still run the failed release
 	for _, m := range r.Members {
-		// PhaseWithdrawn means that the host had no earlier release to return to. If the failed
-		// release brought files, the host is restored all the same: it has its own files again.
-		restored := m.Phase == api.PhaseWithdrawn && d.id.Files != ""
-		if m.Phase != api.PhaseReturned && m.Phase != api.PhaseSkipped && !restored {
+		switch {
+		case m.Phase == api.PhaseReturned, m.Phase == api.PhaseSkipped:
+			// The host has the earlier release again, or the rollout has left it out.
+		case m.Phase == api.PhaseWithdrawn && d.id.Files != "":
+			// The host had no earlier release to return to, but has its own files again.
+		default:
 			stuck = append(stuck, m.Name)
 		}
 	}

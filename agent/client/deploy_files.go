@@ -102,11 +102,16 @@ func (d *deploy) compareFiles(ctx context.Context) error {
 	// requested release, but cannot be verified and decrypted with the key, is forged.
 	_, old, err := bundle.Open(stable.Value, d.Service, *d.hostKey)
 	d.forged = err != nil && stableID == d.id
-	unreadable := err != nil && stableID.Files != ""
-	if d.forged || unreadable {
-		// Neither is an error here. Files that this key cannot open are mentioned only in a dry run.
-		if d.forged || d.DryRun {
-			d.note("the files of the present release %s cannot be compared: %v", stableID, err)
+	const cannotCompare = "the files of the present release %s cannot be compared: %v"
+	if d.forged {
+		d.note(cannotCompare, stableID, err)
+		return nil
+	}
+
+	// The stable release has files that this key cannot open. That does not prevent the deploy.
+	if err != nil && stableID.Files != "" {
+		if d.DryRun {
+			d.note(cannotCompare, stableID, err)
 		}
 		return nil
 	}

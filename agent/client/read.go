@@ -49,17 +49,13 @@ func (p *pending) fail(err error) {
 // that depends on the request.
 func (c *Client) readAll() error {
 	in := frame.NewReader(c.conn)
-	var header, body []byte // reused
-	haveHeader := false     // the last round has read the next header already
-	for {
-		var err error
-		if !haveHeader {
-			if header, err = in.Next(header, maxHeader); err != nil {
-				return err
-			}
-		}
-		haveHeader = false
+	header, err := in.Next(nil, maxHeader)
+	if err != nil {
+		return err
+	}
 
+	var body []byte // reused for each message, as header is
+	for {
 		var h api.ResponseHeader
 		if err := frame.Decode(header, &h); err != nil {
 			return err
@@ -68,6 +64,8 @@ func (c *Client) readAll() error {
 		c.mu.Lock()
 		p := c.pending[h.Seq]
 		c.mu.Unlock()
+
+		haveNextHeader := false
 		switch {
 		case p == nil:
 			// A record of a stream that was closed here, but that the agent still sent. The next
@@ -78,7 +76,7 @@ func (c *Client) readAll() error {
 			if looksLikeHeader(body) {
 				// It had none, and this value begins the next message.
 				header, body = body, header
-				haveHeader = true
+				haveNextHeader = true
 			}
 		case p.answered:
 			// A record of an open stream.
@@ -100,6 +98,11 @@ func (c *Client) readAll() error {
 		if cap(body) > maxHeader { // do not keep the largest message in memory
 			body = nil
 		}
+		if !haveNextHeader {
+			if header, err = in.Next(header, maxHeader); err != nil {
+				return err
+			}
+		}
 	}
 }
 
@@ -113,17 +116,16 @@ func (c *Client) answer(in *frame.Reader, h api.ResponseHeader, p *pending) erro
 	}
 
 	if p.expectsBody && !bodyless(h.Error) {
-		var err error
-		if r.body, err = in.Next(nil, maxBody); err != nil {
-			if r.err == nil {
-				return err
+		body, readErr := in.Next(nil, maxBody)
+		if readErr != nil {
+			// The agent may close the connection after it has sent an error. The request still gets that.
+			if h.Error != "" {
+				c.forget(h.Seq)
+				p.reply <- r
 			}
-			// An agent that closes the connection after an error has still answered.
-			r.body = nil
-			c.forget(h.Seq)
-			p.reply <- r
-			return err
+			return readErr
 		}
+		r.body = body
 	}
 
 	p.answered = true

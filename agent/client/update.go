@@ -86,26 +86,33 @@ func whileDrained(ctx context.Context, records *Stream[api.ServiceUpdateRecord],
 	}()
 
 	watching.Go(func() {
-		for drainErr == nil {
-			select {
-			case <-ctx.Done():
-				return
-			case r, open := <-records.C():
-				switch {
-				case !open:
-					drainErr = fmt.Errorf("the drain has ended, because the agent was lost: %w",
-						cmp.Or(records.Err(), ErrClosed))
-				case r.Step == api.UpdateFailed:
-					drainErr = &RemoteError{Command: api.CommandServiceUpdate, Message: r.Text}
-				case progress != nil:
-					progress(r)
-				}
-			}
+		drainErr = watchDrain(ctx, records, progress)
+		if drainErr != nil {
+			cancel(drainErr)
 		}
-		cancel(drainErr)
 	})
 
 	return change(ctx)
+}
+
+// watchDrain passes the records of an update to progress, which may be nil. It returns an error as soon
+// as the agent ends the drain or is lost, and nil when ctx ends.
+func watchDrain(ctx context.Context, records *Stream[api.ServiceUpdateRecord], progress func(api.ServiceUpdateRecord)) error {
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case r, open := <-records.C():
+			switch {
+			case !open:
+				return fmt.Errorf("the drain has ended, because the agent was lost: %w", cmp.Or(records.Err(), ErrClosed))
+			case r.Step == api.UpdateFailed:
+				return &RemoteError{Command: api.CommandServiceUpdate, Message: r.Text}
+			case progress != nil:
+				progress(r)
+			}
+		}
+	}
 }
 
 // ServeBalancer announces a load balancer, and answers the questions of updates until ctx or the

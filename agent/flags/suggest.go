@@ -15,23 +15,37 @@ const maxSuggestions = 3
 // returns "" if there are none, or more than three.
 func Suggest(word string, names []string) string {
 	typed := []rune(strings.ToLower(word))
+	candidates := slices.Compact(slices.Sorted(slices.Values(names)))
+	candidates = slices.DeleteFunc(candidates, func(name string) bool { return name == word })
 
+	suggestions := closestNames(typed, candidates)
+	if len(suggestions) == 0 && len(typed) > 2 {
+		for _, name := range candidates {
+			if strings.HasPrefix(strings.ToLower(name), string(typed)) {
+				suggestions = append(suggestions, name)
+			}
+		}
+	}
+	if len(suggestions) == 0 || len(suggestions) > maxSuggestions {
+		return ""
+	}
+
+	for i, name := range suggestions {
+		suggestions[i] = strconv.Quote(name)
+	}
+	return fmt.Sprintf("; did you mean %s?", strings.Join(suggestions, " or "))
+}
+
+// closestNames returns the names with the smallest edit distance from typed, which is in lower case.
+// It returns none if even these differ too much.
+func closestNames(typed []rune, names []string) (closest []string) {
 	// Allow one edit for every three characters, and at most two: short words resemble too many
 	// others. The limit falls when a closer name is found.
 	length := len(strings.TrimLeft(string(typed), "-"))
 	maxDistance := min(length/3, 2)
 
-	var similar, withPrefix []string
-	unique := slices.Compact(slices.Sorted(slices.Values(names)))
-	for _, name := range unique {
+	for _, name := range names {
 		lower := []rune(strings.ToLower(name))
-		if name == word {
-			continue
-		}
-		if len(typed) > 2 && strings.HasPrefix(string(lower), string(typed)) {
-			withPrefix = append(withPrefix, strconv.Quote(name))
-		}
-
 		lengthDiff := max(len(lower)-len(typed), len(typed)-len(lower))
 		if lengthDiff > maxDistance {
 			continue // the distance is at least as large
@@ -39,19 +53,12 @@ func Suggest(word string, names []string) string {
 		switch d := distance(typed, lower); {
 		case d < maxDistance:
 			maxDistance = d
-			similar = []string{strconv.Quote(name)}
+			closest = []string{name}
 		case d == maxDistance:
-			similar = append(similar, strconv.Quote(name))
+			closest = append(closest, name)
 		}
 	}
-
-	if len(similar) == 0 {
-		similar = withPrefix
-	}
-	if len(similar) == 0 || len(similar) > maxSuggestions {
-		return ""
-	}
-	return fmt.Sprintf("; did you mean %s?", strings.Join(similar, " or "))
+	return closest
 }
 
 // distance counts the insertions, deletions, replacements and swaps of neighbours that turn a into b.

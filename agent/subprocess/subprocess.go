@@ -35,26 +35,26 @@ func Start(ctx context.Context, argv, env []string, input []byte, keep int) (*Pr
 		output: tail{keep: keep},
 	}
 
-	// The command gets copies of stdin and stdout. This process keeps only the other ends.
-	stdin, in, err := os.Pipe()
+	// The command gets its own copies of inputReader and outputWriter, so this process closes them.
+	inputReader, inputWriter, err := os.Pipe()
 	if err != nil {
 		return nil, fmt.Errorf("create a pipe: %w", err)
 	}
-	defer func() { _ = stdin.Close() }()
-	out, stdout, err := os.Pipe()
+	defer func() { _ = inputReader.Close() }()
+	outputReader, outputWriter, err := os.Pipe()
 	if err != nil {
-		_ = in.Close()
+		_ = inputWriter.Close()
 		return nil, fmt.Errorf("create a pipe: %w", err)
 	}
-	defer func() { _ = stdout.Close() }()
-	p.in = in
-	p.out = out
+	defer func() { _ = outputWriter.Close() }()
+	p.in = inputWriter
+	p.out = outputReader
 
 	// With files in place of readers and writers, Wait returns as soon as the command exits, and the
 	// pipes stay open for programs that it leaves behind.
-	p.cmd.Stdin = stdin
-	p.cmd.Stdout = stdout
-	p.cmd.Stderr = stdout
+	p.cmd.Stdin = inputReader
+	p.cmd.Stdout = outputWriter
+	p.cmd.Stderr = outputWriter
 
 	// Environ completes Env: for nil, it returns the variables of this process.
 	p.cmd.Env = env

@@ -47,18 +47,22 @@ func Read(r io.Reader, limit int) ([]byte, error) {
 	// After an error, text has what comes before the fault, which gives the number of its line.
 	text, err := toUTF8(data)
 	text = toLF(bytes.TrimPrefix(text, []byte("\uFEFF")))
+	if err != nil {
+		return nil, errorAfter(text, err)
+	}
 
 	// A zero byte is an error, except at the end: a crash can leave zeros there, and some parsers can
 	// use the text before them.
 	beforePadding := bytes.TrimRight(text, "\x00")
-	if i := bytes.IndexByte(beforePadding, 0); err == nil && i >= 0 {
-		text = text[:i]
-		err = errZero
-	}
-	if err != nil {
-		return nil, fmt.Errorf("line %d: %w", 1+bytes.Count(text, []byte("\n")), err)
+	if i := bytes.IndexByte(beforePadding, 0); i >= 0 {
+		return nil, errorAfter(text[:i], errZero)
 	}
 	return text, nil
+}
+
+// errorAfter adds a line number to err. before is the text that precedes the fault.
+func errorAfter(before []byte, err error) error {
+	return fmt.Errorf("line %d: %w", 1+bytes.Count(before, []byte("\n")), err)
 }
 
 var (
