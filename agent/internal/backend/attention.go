@@ -43,15 +43,7 @@ func (s Session) Attention(ctx context.Context) (Attention, error) {
 		facts.Deploys = resp.Services
 	})
 	if s.sees(access.Entries, "") {
-		// Compare the stores of the members. Busy records that entries have changed meanwhile.
-		changesBefore := s.b.cfg.Entries.Changes()
-		resp, err := s.KVStatus(ctx, api.KVStatusRequest{Wait: problems.StoresWait})
-		errStores = err
-		if err == nil {
-			busy := s.b.cfg.Entries.Changes() != changesBefore
-			facts.Stores = problems.Stores{KVStatusResponse: resp, Busy: busy}
-			facts.Stores.Plain = s.b.plainKeys(slices.Values(resp.Members))
-		}
+		facts.Stores, errStores = s.storeFacts(ctx)
 	}
 	asking.Wait()
 
@@ -77,4 +69,19 @@ func (s Session) Attention(ctx context.Context) (Attention, error) {
 	complete := s.caller.Scope == nil && len(facts.Stores.Silent()) == 0 && allRead
 	found := problems.Find(facts)
 	return Attention{problems.Level(found, complete), found}, nil
+}
+
+// storeFacts compares the stores of the members. In the result, Busy means that entries have changed
+// during the comparison.
+func (s Session) storeFacts(ctx context.Context) (problems.Stores, error) {
+	changesBefore := s.b.cfg.Entries.Changes()
+	resp, err := s.KVStatus(ctx, api.KVStatusRequest{Wait: problems.StoresWait})
+	if err != nil {
+		return problems.Stores{}, err
+	}
+	return problems.Stores{
+		KVStatusResponse: resp,
+		Busy:             s.b.cfg.Entries.Changes() != changesBefore,
+		Plain:            s.b.plainKeys(slices.Values(resp.Members)),
+	}, nil
 }

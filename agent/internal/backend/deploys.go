@@ -73,8 +73,7 @@ func (s Session) FollowDeploys(ctx context.Context, report func(Deploys, error) 
 }
 
 // deploys returns the rollouts that the caller may see, and the stable value of each of their keys.
-// The stable value is the value that a key has outside of a rollout. The candidate is the value that
-// a rollout tries to give it.
+// The stable value is the value that a key has outside of a rollout.
 func (s Session) deploys() (Deploys, error) {
 	list, err := s.visibleRollouts("")
 	if err != nil {
@@ -84,35 +83,12 @@ func (s Session) deploys() (Deploys, error) {
 	all := Deploys{Rollouts: []Deploy{}, Deployed: []Deployed{}}
 	failures := s.b.cfg.Rollouts.FailedReturns()
 	for i, r := range list {
-		// Describe the stable value of the rollout's key.
-		deployed := Deployed{Key: r.Key}
-		var stable []byte
-		if e := s.b.cfg.Entries.Stable().Get(r.Key); e != nil && !e.Deleted {
-			stable = e.Value
-			deployed.Release = release(e.Value)
-			deployed.Version = uint64(e.Version)
-			deployed.Time = e.Version.Time()
-		}
+		deployed, stable := s.describeStable(r.Key, list)
 
-		// promoted is the rollout that has set this value. later is the newest rollout that has
-		// tried to replace it.
-		promoted, later := rollout.Origin(list, r.Key, deployed.Version)
-		if promoted != nil {
-			deployed.Promoted = promoted.ID
-		}
-		if later != nil {
-			deployed.Later = later.ID
-		}
-
-		// List each key once. A key without a value is listed only if a rollout has tried to give
-		// it one, and its service was not retired.
+		// A key can have several rollouts, but appears only once in Deployed.
 		firstOfKey := slices.IndexFunc(list, func(other api.Rollout) bool { return other.Key == r.Key }) == i
-		if firstOfKey {
-			hasValue := deployed.Release != nil
-			attempted := !hasValue && later != nil && !problems.Retired(list, r.Key)
-			if hasValue || attempted {
-				all.Deployed = append(all.Deployed, deployed)
-			}
+		if firstOfKey && deployed.worthListing(list) {
+			all.Deployed = append(all.Deployed, deployed)
 		}
 
 		deploy := s.describeDeploy(r, list, deployed, stable)
@@ -122,6 +98,36 @@ func (s Session) deploys() (Deploys, error) {
 
 	slices.SortFunc(all.Deployed, func(a, b Deployed) int { return strings.Compare(a.Key, b.Key) })
 	return all, nil
+}
+
+// describeStable returns the stable value of a key with its description. That names two of the
+// rollouts in list: the one that has set the value, and the newest that has tried to replace it.
+func (s Session) describeStable(key string, list []api.Rollout) (deployed Deployed, value []byte) {
+	deployed.Key = key
+	if e := s.b.cfg.Entries.Stable().Get(key); e != nil && !e.Deleted {
+		value = e.Value
+		deployed.Release = release(e.Value)
+		deployed.Version = uint64(e.Version)
+		deployed.Time = e.Version.Time()
+	}
+
+	promoted, later := rollout.Origin(list, key, deployed.Version)
+	if promoted != nil {
+		deployed.Promoted = promoted.ID
+	}
+	if later != nil {
+		deployed.Later = later.ID
+	}
+	return deployed, value
+}
+
+// worthListing reports whether the key belongs in Deploys.Deployed. A key without a value does so
+// only if a rollout has tried to give it one, and its service was not retired.
+func (d Deployed) worthListing(rollouts []api.Rollout) bool {
+	if d.Release != nil {
+		return true
+	}
+	return d.Later != "" && !problems.Retired(rollouts, d.Key)
 }
 
 // describeDeploy returns the rollout r with its old and new release, and whether it can be repeated
@@ -204,7 +210,12 @@ func (s Session) Releases(ctx context.Context, key string) (Releases, error) {
 	if err != nil {
 		return Releases{}, err
 	}
+	return s.describeReleases(status, history, list), nil
+}
 
+// describeReleases says which release of a key each member has. status has the answers of the
+// members, history the versions of the key, and list its rollouts.
+func (s Session) describeReleases(status api.KVStatusResponse, history api.KVHistoryResponse, list []api.Rollout) Releases {
 	// Members report only the version of their value. The history has the release of each version.
 	known := map[uint64]*Release{}
 	for _, e := range history.Entries {
@@ -255,7 +266,7 @@ func (s Session) Releases(ctx context.Context, key string) (Releases, error) {
 		}
 		resp.Members = append(resp.Members, has)
 	}
-	return resp, nil
+	return resp
 }
 
 // candidateHandlers replaces the results of handlers, which members report only for the stable value.

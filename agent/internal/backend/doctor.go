@@ -94,23 +94,27 @@ func (b *Backend) doctor(ctx context.Context, req api.DoctorRequest) (api.Doctor
 		local.Undos = b.cfg.Rollouts.ExamineUndos(ctx)
 		local.Redirects = examineRedirects(snap)
 		local.Stores = b.compareStores(ctx, tested)
-
-		// List the failed members, and the members with another IP version than this agent.
-		selfIsIPv4 := local.Addr.Addr().Unmap().Is4()
-		for _, m := range snap.Members {
-			if wholeCluster && m.Status == view.StatusFailed {
-				local.FailedNames = append(local.FailedNames, m.Name)
-				if snap.Marks.Of(m.Name).Held {
-					local.HeldNames = append(local.HeldNames, m.Name)
-				}
-			}
-			if m.Status != view.StatusLeft && m.Addr.Unmap().Is4() != selfIsIPv4 {
-				local.OtherFamily = append(local.OtherFamily, m.Name)
-			}
-		}
+		listTroubledMembers(&local, snap, wholeCluster)
 		return local
 	}
 	return b.cfg.Cluster.Tester().Report(ctx, tested, localFacts), nil
+}
+
+// listTroubledMembers adds to local the members with another IP version than this agent. If the doctor
+// examines the whole cluster, it also adds the failed members.
+func listTroubledMembers(local *doctor.Local, snap *view.Snapshot, wholeCluster bool) {
+	selfIsIPv4 := local.Addr.Addr().Unmap().Is4()
+	for _, m := range snap.Members {
+		if wholeCluster && m.Status == view.StatusFailed {
+			local.FailedNames = append(local.FailedNames, m.Name)
+			if snap.Marks.Of(m.Name).Held {
+				local.HeldNames = append(local.HeldNames, m.Name)
+			}
+		}
+		if m.Status != view.StatusLeft && m.Addr.Unmap().Is4() != selfIsIPv4 {
+			local.OtherFamily = append(local.OtherFamily, m.Name)
+		}
+	}
 }
 
 // doctorStores is how long stores may take to become equal.

@@ -110,14 +110,7 @@ func (b *Backend) askEntries(ctx context.Context, req api.KVStatusRequest, names
 			return final || stopWaiting()
 		})
 
-		own := b.cfg.Entries.Holding(req.Key)
-		var outdatedMatches []*replica
-		for _, m := range pending {
-			if !req.Once && m.Status == api.KVSame && !own.Equals(m.has) {
-				outdatedMatches = append(outdatedMatches, m)
-			}
-		}
-		pending = outdatedMatches
+		pending = b.outdatedMatches(req, pending)
 		if len(pending) == 0 || stopWaiting() {
 			break
 		}
@@ -137,6 +130,18 @@ func (b *Backend) askEntries(ctx context.Context, req api.KVStatusRequest, names
 	}
 	b.markOtherStores(members)
 	return members
+}
+
+// outdatedMatches returns the members that matched this agent when they answered, but differ from
+// what it has now. With req.Once, a match stays valid, so there are none.
+func (b *Backend) outdatedMatches(req api.KVStatusRequest, asked []*replica) (outdated []*replica) {
+	own := b.cfg.Entries.Holding(req.Key)
+	for _, m := range asked {
+		if !req.Once && m.Status == api.KVSame && !own.Equals(m.has) {
+			outdated = append(outdated, m)
+		}
+	}
+	return outdated
 }
 
 // askEntry asks one member for its entries, and stores the answer in m. It reports whether that

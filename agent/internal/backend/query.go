@@ -45,12 +45,7 @@ func (b *Backend) query(ctx context.Context, req api.QueryRequest) (<-chan api.Q
 			case api.QueryRecordResponse:
 				responded[r.From] = true
 			case api.QueryRecordDone:
-				var silent []*view.Member
-				for _, m := range snap.Members {
-					if m.Status == view.StatusAlive && !responded[m.Name] && req.Selects(m.Name, m.Tags) {
-						silent = append(silent, m)
-					}
-				}
+				silent := silentMembers(snap, req, responded)
 				reasons := b.askReasons(ctx, receipt.QueryID(sent), silent)
 				next = slices.Concat(reasons, next)
 			}
@@ -65,6 +60,16 @@ func (b *Backend) query(ctx context.Context, req api.QueryRequest) (<-chan api.Q
 		}
 	}()
 	return records, nil
+}
+
+// silentMembers returns the live members that a query selects, but that have not responded.
+func silentMembers(snap *view.Snapshot, req api.QueryRequest, responded map[string]bool) (silent []*view.Member) {
+	for _, m := range snap.Members {
+		if m.Status == view.StatusAlive && !responded[m.Name] && req.Selects(m.Name, m.Tags) {
+			silent = append(silent, m)
+		}
+	}
+	return silent
 }
 
 // askReasons returns a record for each member with the reason why it has not responded.

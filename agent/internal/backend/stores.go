@@ -52,15 +52,7 @@ func (b *Backend) join(ctx context.Context, addrs []string, replay bool) (api.Jo
 	waitForReturn := len(b.cfg.Identity.State().IDs) > 0
 	joined := b.cfg.Cluster.MembersAt(ctx, addrs, waitForReturn)
 
-	// Newcomers are the members that are alive now, but were not before the join.
-	var newcomers []string
-	for _, m := range b.cfg.View.Roster().Members {
-		earlier, known := before.Member(m.Name)
-		wasAlive := known && earlier.Status == view.StatusAlive
-		if m.Status == view.StatusAlive && !wasAlive {
-			newcomers = append(newcomers, m.Name)
-		}
-	}
+	newcomers := newlyAlive(before, b.cfg.View.Roster())
 	if len(joined) == 0 { // no member has these addresses, so they forward to the newcomers
 		joined = newcomers
 	}
@@ -72,6 +64,18 @@ func (b *Backend) join(ctx context.Context, addrs []string, replay bool) (api.Jo
 	theyHadPeers := !knewSome && len(newcomers) > 1
 	resp.Entries = b.cfg.Identity.Joined(joined, hadPeers, theyHadPeers)
 	return resp, err
+}
+
+// newlyAlive returns the members that are alive in after, but were not in before.
+func newlyAlive(before, after *view.Snapshot) (names []string) {
+	for _, m := range after.Members {
+		earlier, known := before.Member(m.Name)
+		wasAlive := known && earlier.Status == view.StatusAlive
+		if m.Status == view.StatusAlive && !wasAlive {
+			names = append(names, m.Name)
+		}
+	}
+	return names
 }
 
 // markOtherStores names the store of each member that exchanges no entries with this agent.

@@ -59,8 +59,7 @@ func (s Session) allowUpdate(nameOrID string) error {
 }
 
 // update carries out one action on the instances of this agent, and reports its progress with send.
-// Drain, resume and pre-stop are single steps. For a change, the agent drains the instances, waits
-// while the client changes them, verifies their checks, and returns them to traffic.
+// ctx ends when the client gives up.
 func (b *Backend) update(ctx context.Context, req api.ServiceUpdateRequest, send func(api.ServiceUpdateRecord)) error {
 	if err := ctx.Err(); err != nil {
 		return err
@@ -104,16 +103,29 @@ func (b *Backend) update(ctx context.Context, req api.ServiceUpdateRequest, send
 		rollouts.Go(func() { b.cfg.Rollouts.PreStop(limited) })
 		return b.cfg.Updates.PreStop(limited, r.Progress)
 	case api.UpdateChange:
-		// The rest of this function does that.
+		awaitChange := func(id uint64, changed <-chan struct{}) error {
+			send(api.ServiceUpdateRecord{Step: api.UpdateReady, ID: id})
+			deadline, _ := limited.Deadline()
+			return awaitClientChange(ctx, changed, deadline, errTimeout)
+		}
+		return b.changeInstances(limited, req, r, awaitChange, inform, warn)
 	default:
 		return fmt.Errorf("unknown action %q", req.Action)
 	}
+}
 
+// changeInstances drains the instances of a service, and calls awaitChange to let the client change
+// them. Then it verifies their checks, and returns them to traffic. r is req in the form of package
+// update. inform and warn show a text to the client.
+func (b *Backend) changeInstances(
+	ctx context.Context, req api.ServiceUpdateRequest, r update.Request,
+	awaitChange func(id uint64, changed <-chan struct{}) error, inform, warn func(string),
+) error {
 	// Drain the instances.
 	if name := b.cfg.Updates.UnknownCheck(req.IgnoreChecks.All()); name != "" && !req.Force {
 		return fmt.Errorf("this agent has no check %q to ignore; nothing was changed", name)
 	}
-	u, err := b.cfg.Updates.Begin(limited, r)
+	u, err := b.cfg.Updates.Begin(ctx, r)
 	if errors.Is(err, update.ErrUnconfirmed) {
 		return fmt.Errorf("%w; nothing was changed, and -force continues without them", err)
 	}
@@ -134,23 +146,17 @@ func (b *Backend) update(ctx context.Context, req api.ServiceUpdateRequest, send
 		warn(req.Service + " has no check, so it gets traffic as soon as the change has ended")
 	}
 
-	// Wait until the client has made its change, and calls ServiceUpdateFinish with the ID.
+	// The client names this ID when it calls ServiceUpdateFinish, which closes the channel.
 	id := rand.Uint64()
 	changed := make(chan struct{})
 	b.waitingUpdates.Store(id, changed)
 	defer b.waitingUpdates.Delete(id)
-	send(api.ServiceUpdateRecord{Step: api.UpdateReady, ID: id})
-	deadline, _ := limited.Deadline()
-	select {
-	case <-changed:
-	case <-ctx.Done():
-		return errors.New("the client has ended the update")
-	case <-time.After(time.Until(deadline.Add(api.UpdateGrace))):
-		return errTimeout
+	if err := awaitChange(id, changed); err != nil {
+		return err
 	}
 
 	inform("waiting for the checks")
-	checking, cancelChecks := context.WithTimeout(limited, cmp.Or(req.CheckTimeout, api.DefaultStepTimeout))
+	checking, cancelChecks := context.WithTimeout(ctx, cmp.Or(req.CheckTimeout, api.DefaultStepTimeout))
 	defer cancelChecks()
 	verdict, err := u.Verify(checking)
 	b.baselines.accept(req.Service, err == nil)
@@ -162,10 +168,23 @@ func (b *Backend) update(ctx context.Context, req api.ServiceUpdateRequest, send
 	}
 
 	// Return the instances to traffic.
-	if err := u.Finish(limited); err != nil {
+	if err := u.Finish(ctx); err != nil {
 		return err
 	}
 	return u.Serving()
+}
+
+// awaitClientChange waits until the client has made its change. It waits api.UpdateGrace beyond the
+// deadline, so that the instances stay drained while the client stops a change that takes too long.
+func awaitClientChange(ctx context.Context, changed <-chan struct{}, deadline time.Time, errTimeout error) error {
+	select {
+	case <-changed:
+		return nil
+	case <-ctx.Done():
+		return errors.New("the client has ended the update")
+	case <-time.After(time.Until(deadline.Add(api.UpdateGrace))):
+		return errTimeout
+	}
 }
 
 // ServiceUpdateFinish lets an update continue after its change. Only its client knows the ID.

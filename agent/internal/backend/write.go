@@ -90,10 +90,24 @@ func (b *Backend) writeEntries(ctx context.Context, req api.KVWriteRequest) (api
 			"this write also wins over a freeze or a protection that this agent has missed: "+errUnsynced.Error())
 	}
 	b.awaitOwners(req.Writes)
+	b.reportBypasses(req, &resp, rollouts, newlyProtected)
 
-	// Sort the changed keys for the warnings: forced keys were written despite their protection, and
-	// rolledOut keys were changed by rollouts in the past. req.Warned lists the keys for which the
-	// client has already shown the second warning.
+	// If the write protects keys, wait until the members know the last of these protections.
+	if lastProtected != "" {
+		resp.Warnings = append(resp.Warnings, b.confirmMark(ctx, lastProtected)...)
+	}
+	return resp, nil
+}
+
+// reportBypasses adds to the response of a write which safeguards it has bypassed:
+//   - A key with a running rollout is listed as superseded.
+//   - A protected key causes a warning, unless this very write has protected it (newlyProtected).
+//   - A key that rollouts have changed in the past causes a warning, unless the client has shown it.
+//
+// rollouts is the result of Rollouts.Keys from before the write.
+func (b *Backend) reportBypasses(
+	req api.KVWriteRequest, resp *api.KVWriteResponse, rollouts map[string]string, newlyProtected map[string]bool,
+) {
 	var forced, rolledOut []string
 	for _, e := range resp.Entries {
 		if slices.Contains(resp.Unchanged, e.Key) {
@@ -123,12 +137,6 @@ func (b *Backend) writeEntries(ctx context.Context, req api.KVWriteRequest) (api
 	if len(rolledOut) > 0 {
 		resp.Warnings = append(resp.Warnings, RolledOutWarning(rolledOut))
 	}
-
-	// If the write protects keys, wait until the members know the last of these protections.
-	if lastProtected != "" {
-		resp.Warnings = append(resp.Warnings, b.confirmMark(ctx, lastProtected)...)
-	}
-	return resp, nil
 }
 
 // RolledOutWarning is the warning for a plain write of keys that have no mark, but have had rollouts.

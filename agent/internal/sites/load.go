@@ -56,27 +56,7 @@ func (d *Directory) load(changes []*kv.Entry, all bool) {
 	}
 
 	for name, nodes := range touched {
-		old := cmp.Or(d.loaded[name], &content{})
-		links, caughtUp := d.loadLinks(name, old.links)
-
-		// The last writes of a gateway's copy of the site have just reached the store. changes may
-		// not list them yet, so read all nodes of the site.
-		if caughtUp {
-			for _, e := range record.Live(d.cfg.Store, record.CopyPrefix(name)) {
-				if k, ok := record.ParseKey(e.Key); ok {
-					nodes[k.Node] = true
-				}
-			}
-		}
-		if all || caughtUp { // any known node may have been deleted
-			for _, m := range old.nodes {
-				nodes[m.Name] = true
-			}
-		}
-
-		next := d.loadNodes(name, old, slices.Sorted(maps.Keys(nodes)))
-		next.links = links
-		d.loaded[name] = next
+		d.loaded[name] = d.loadSite(name, nodes, all)
 	}
 
 	d.mu.Lock()
@@ -88,6 +68,32 @@ func (d *Directory) load(changes []*kv.Entry, all bool) {
 		d.sites[name].content = d.loaded[name]
 	}
 	d.refresh(d.cfg.View.Load(), sameRules)
+}
+
+// loadSite returns the new content of a site. It reads the links and the given nodes from the store
+// again, and may add further names to nodes. With all, it also reads each node that it knew before.
+func (d *Directory) loadSite(site string, nodes map[string]bool, all bool) *content {
+	old := cmp.Or(d.loaded[site], &content{})
+	links, caughtUp := d.loadLinks(site, old.links)
+
+	// The last writes of a gateway's copy of the site have just reached the store. The caller may not
+	// know of them yet, so read all nodes that the store has.
+	if caughtUp {
+		for _, e := range record.Live(d.cfg.Store, record.CopyPrefix(site)) {
+			if k, ok := record.ParseKey(e.Key); ok {
+				nodes[k.Node] = true
+			}
+		}
+	}
+	if all || caughtUp { // any known node may have been deleted
+		for _, m := range old.nodes {
+			nodes[m.Name] = true
+		}
+	}
+
+	next := d.loadNodes(site, old, slices.Sorted(maps.Keys(nodes)))
+	next.links = links
+	return next
 }
 
 // loadLinks reads the links of a site, sorted by gateway. A gateway announces in its link how many

@@ -268,13 +268,7 @@ func (p plan) apply(site string, node *view.Member) *view.Member {
 
 	// Add the planned instances. Those from tags become registered ones, which override the tags.
 	for _, i := range instances {
-		// Limit the priority, so that it stays below those of the next site.
-		offset := offsets[strings.ToLower(i.Name)]
-		rangeSize := uint16(localBackup)
-		if offset >= laterBackup {
-			rangeSize = laterStep
-		}
-		i.Priority = min(i.Priority, rangeSize-1) + offset
+		i.Priority = shiftPriority(i.Priority, offsets[strings.ToLower(i.Name)])
 
 		// An instance from a tag can have the ID of a registered one. Prefix it until it is unique.
 		for slices.ContainsFunc(out.Registered, func(other service.Instance) bool { return other.ID == i.ID }) {
@@ -284,4 +278,14 @@ func (p plan) apply(site string, node *view.Member) *view.Member {
 	}
 	slices.SortFunc(out.Registered, func(a, b service.Instance) int { return strings.Compare(a.ID, b.ID) })
 	return &out
+}
+
+// shiftPriority moves a priority into the range of a site, which begins at offset. A large priority
+// is capped, so that it does not reach into the range of the next site.
+func shiftPriority(priority, offset uint16) uint16 {
+	rangeSize := uint16(localBackup)
+	if offset >= laterBackup {
+		rangeSize = laterStep
+	}
+	return offset + min(priority, rangeSize-1)
 }

@@ -128,15 +128,21 @@ func (r *router) update(now time.Time, next, last *State, rulesChanged bool) (ch
 	// States are immutable, so they share the map of routes until one changes.
 	next.Routes = last.Routes
 	if changed {
-		next.Routes = make(map[string]failover.Route, len(r.trackers))
+		next.Routes = r.currentRoutes()
 	}
-	for name, t := range r.trackers {
+	for _, t := range r.trackers {
 		due = earliest(due, t.Return)
-		if changed {
-			next.Routes[name] = t.Route
-		}
 	}
 	return changed, due
+}
+
+// currentRoutes returns a new map with the route of each tracked service.
+func (r *router) currentRoutes() map[string]failover.Route {
+	routes := make(map[string]failover.Route, len(r.trackers))
+	for name, t := range r.trackers {
+		routes[name] = t.Route
+	}
+	return routes
 }
 
 // sameRank reports whether two sites differ at most in their instances.
@@ -157,29 +163,8 @@ func (r *router) affected(now time.Time, next, last *State, changedLocal tally, 
 	for name := range changedLocal {
 		names[name] = true
 	}
-
-	// addDiffering adds the services in counts that have another count in other, or none.
-	addDiffering := func(counts, other tally) {
-		for name, n := range counts {
-			if other[name] != n {
-				names[name] = true
-			}
-		}
-	}
-
-	// Add each service that has instances, a route or a rule.
 	if all {
-		var none tally
-		addDiffering(r.local, none)
-		for _, site := range next.Sites {
-			addDiffering(site.healthy, none)
-		}
-		for name := range r.trackers {
-			names[name] = true
-		}
-		for name := range r.rules { // with api.AnyService, which stands for the services that no site has
-			names[name] = true
-		}
+		r.addKnownServices(names, next)
 		return names
 	}
 
@@ -191,11 +176,37 @@ func (r *router) affected(now time.Time, next, last *State, changedLocal tally, 
 	}
 	for i, site := range next.Sites {
 		if was := last.Sites[i]; was != site {
-			addDiffering(site.healthy, was.healthy) // new and changed services
-			addDiffering(was.healthy, site.healthy) // services that are gone
+			addDiffering(names, site.healthy, was.healthy) // new and changed services
+			addDiffering(names, was.healthy, site.healthy) // services that are gone
 		}
 	}
 	return names
+}
+
+// addKnownServices adds to names each service that has instances in any site, a route or a rule.
+func (r *router) addKnownServices(names map[string]bool, state *State) {
+	addCounted(names, r.local)
+	for _, site := range state.Sites {
+		addCounted(names, site.healthy)
+	}
+	for name := range r.trackers {
+		names[name] = true
+	}
+	for name := range r.rules { // with api.AnyService, which stands for the services that no site has
+		names[name] = true
+	}
+}
+
+// addCounted adds to names the services whose count is not zero.
+func addCounted(names map[string]bool, counts tally) { addDiffering(names, counts, nil) }
+
+// addDiffering adds to names the services in counts that have another count in other, or none.
+func addDiffering(names map[string]bool, counts, other tally) {
+	for name, n := range counts {
+		if other[name] != n {
+			names[name] = true
+		}
+	}
 }
 
 // track updates the route of a service, and reports whether it has changed. hadLocal means that the

@@ -203,11 +203,27 @@ func (t *tracked) deriveStatus(now time.Time, local *view.Snapshot) (s Status, d
 
 	// Find when the copy was last current. If this agent has not seen the site up, take the latest
 	// time from the links.
-	var latest link
+	s.Confirmed = cmp.Or(t.lastUp, lastConfirmed(links, writer))
+	s.Problem = cmp.Or(local.Confidence.Distrust(), problem(s.Gateways))
+
 	var staleLimit time.Duration
-	copyInTransit := writer.Complete && !writer.arrived
 	for _, l := range links {
 		staleLimit = max(staleLimit, l.StaleLimit)
+	}
+	s.State = api.SiteDown
+	if end := s.Confirmed.Add(staleLimit); local.Confidence.Synced && now.Before(end) {
+		s.State = api.SiteStale
+		due = earliest(due, end)
+	}
+	return s, due
+}
+
+// lastConfirmed returns the latest time at which a gateway has confirmed the copy that this agent
+// has, or zero. writer is the link of the gateway that writes the copy.
+func lastConfirmed(links []link, writer link) time.Time {
+	var latest link
+	copyInTransit := writer.Complete && !writer.arrived
+	for _, l := range links {
 		if l.Complete && copyInTransit {
 			continue // the link's time is for a copy that this agent does not have yet
 		}
@@ -216,15 +232,7 @@ func (t *tracked) deriveStatus(now time.Time, local *view.Snapshot) (s Status, d
 			latest = l
 		}
 	}
-	s.Confirmed = cmp.Or(t.lastUp, latest.confirmed)
-	s.Problem = cmp.Or(local.Confidence.Distrust(), problem(s.Gateways))
-
-	s.State = api.SiteDown
-	if end := s.Confirmed.Add(staleLimit); local.Confidence.Synced && now.Before(end) {
-		s.State = api.SiteStale
-		due = earliest(due, end)
-	}
-	return s, due
+	return latest.confirmed
 }
 
 // describeGateways returns a Status with the fields about gateways filled in, the link of the

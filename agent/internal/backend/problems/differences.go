@@ -51,15 +51,9 @@ func (l *list) addDifferences(s api.DeployStatus) {
 	included := slices.DeleteFunc(slices.Clone(s.Hosts), func(h api.DeployHost) bool { return h.State.LeftOut() })
 	repair := repairAdvice(s)
 	for _, g := range groupDifferences(included) {
-		// Start with a general warning, which the switch below adapts to the kind of difference. It
-		// quotes the group's first difference, and only names the hosts that report another text.
+		// Start with a general warning, which the switch below adapts to the kind of difference.
 		readLog := "read the log of " + g.first.Part + " on " + g.hosts[0]
-		f := finding(api.LevelWarn, g.code, checkDeploys, repair+"; for the cause, "+readLog,
-			"%s on %s: %s", s.Service, phrase.Some(g.sameText), g.first.Text)
-		others := slices.DeleteFunc(slices.Clone(g.hosts), func(name string) bool { return slices.Contains(g.sameText, name) })
-		if len(others) > 0 {
-			f.Text += "; also affected: " + phrase.Some(others)
-		}
+		f := g.warning(s.Service, repair+"; for the cause, "+readLog)
 		title := "has a problem with " + g.first.Part
 		where := phrase.Some(g.hosts)
 
@@ -88,6 +82,18 @@ func (l *list) addDifferences(s api.DeployStatus) {
 		}
 		l.add("service "+s.Service+" "+title+" on "+where, s.Service, f)
 	}
+}
+
+// warning describes the group. It quotes the first difference, and only names the hosts that report
+// another text.
+func (g differenceGroup) warning(service, remedy string) api.Finding {
+	f := finding(api.LevelWarn, g.code, checkDeploys, remedy, "%s on %s: %s", service, phrase.Some(g.sameText), g.first.Text)
+	hasSameText := func(host string) bool { return slices.Contains(g.sameText, host) }
+	others := slices.DeleteFunc(slices.Clone(g.hosts), hasSameText)
+	if len(others) > 0 {
+		f.Text += "; also affected: " + phrase.Some(others)
+	}
+	return f
 }
 
 func repairAdvice(s api.DeployStatus) string {

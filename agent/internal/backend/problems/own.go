@@ -23,10 +23,6 @@ func (l *list) addOwn(f Facts, known []api.Finding) {
 		if own.Code == "" { // agents up to version 0.5.0 send no codes
 			own.Code = earlierCode(own, known)
 		}
-		// A wait is a reason why the agent is not ready. Look in the list for a wait that describes
-		// the same problem as this finding.
-		waitCode := cmp.Or(waitCausedBy[own.Code], own.Code)
-		wait := slices.IndexFunc(*l, func(p Problem) bool { return p.Check == checkReady && p.Code == waitCode })
 
 		switch {
 		case own.Level == api.LevelOK:
@@ -41,15 +37,28 @@ func (l *list) addOwn(f Facts, known []api.Finding) {
 			l.add("the check of "+own.Subject+" tests only a redirect", own.Subject, own)
 		case own.Code == codes.UndoSpace:
 			l.add("the space for undos is nearly used up", "", own)
-		case wait >= 0:
-			// The list has this problem as a wait, but the doctor has the better remedy.
-			(*l)[wait].Text = "this agent is not ready: " + own.Text
-			(*l)[wait].Remedy = own.Remedy
-		case !slices.ContainsFunc(known, func(k api.Finding) bool { return k.Code == own.Code }):
-			// Any other finding is added, unless a known finding has the same code.
-			own.Text = f.Stats["agent"]["name"] + ": " + own.Text
-			l.addLocal("this agent: "+own.Check, own)
+		default:
+			l.addUnlessKnown(own, known, f.Stats["agent"]["name"])
 		}
+	}
+}
+
+// addUnlessKnown adds a finding of the doctor about the agent self, unless another source has
+// reported the same problem.
+func (l *list) addUnlessKnown(own api.Finding, known []api.Finding, self string) {
+	// The list may have the problem as a reason why the agent is not ready. Then reword that item,
+	// because the doctor has the better remedy.
+	waitCode := cmp.Or(waitCausedBy[own.Code], own.Code)
+	i := slices.IndexFunc(*l, func(p Problem) bool { return p.Check == checkReady && p.Code == waitCode })
+	if i >= 0 {
+		(*l)[i].Text = "this agent is not ready: " + own.Text
+		(*l)[i].Remedy = own.Remedy
+		return
+	}
+
+	if !slices.ContainsFunc(known, func(k api.Finding) bool { return k.Code == own.Code }) {
+		own.Text = self + ": " + own.Text
+		l.addLocal("this agent: "+own.Check, own)
 	}
 }
 

@@ -39,13 +39,7 @@ func Check(r api.FailoverRule, self string, sites []Site, services []Service) ap
 			if site.Name == next.Site {
 				next.Healthy = site.Healthy
 			}
-
-			// Report problems with instances only in the sites that should have the service. That is
-			// the site that takes over. With a rule for a single service, it is also each site that
-			// the rule names, or every site if none takes over.
-			takesOver := site.Name == next.Site
-			expected := r.Service != api.AnyService && (len(r.Sites) > 0 || next.Site == "")
-			if site.Reachable && (takesOver || expected) {
+			if site.Reachable && shouldHaveService(r, site.Name, next.Site) {
 				c.Problems = append(c.Problems, instanceProblems(r, s.Name, site)...)
 			}
 		}
@@ -69,6 +63,20 @@ func Check(r api.FailoverRule, self string, sites []Site, services []Service) ap
 		c.Level = api.LevelWarn
 	}
 	return c
+}
+
+// shouldHaveService reports whether it is a problem if a site of the rule lacks instances of a
+// service. backup is the site that would take over the service, or "" if none would.
+func shouldHaveService(r api.FailoverRule, site, backup string) bool {
+	switch {
+	case site == backup:
+		return true
+	case r.Service == api.AnyService: // not every site runs every service
+		return false
+	case len(r.Sites) > 0: // the operator has named this site for this service
+		return true
+	}
+	return backup == "" // any site would do, but none takes over
 }
 
 // Unreadable is the result for an entry that Parse has refused.

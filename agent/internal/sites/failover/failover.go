@@ -160,27 +160,16 @@ func Choose(r api.FailoverRule, sites []Site, local int, away bool) Route {
 		// This site has recovered, so traffic stays away only for a site that meets the minimum.
 		toBeat = r.MinHealthy - 1
 	}
-	noneHealthy := func() bool { return toBeat == 0 && local == 0 } // in the sites so far
 
-	var lastResort Route // the first site that had healthy instances when the local gateways were lost
-	for i, s := range order(r, sites) {
+	ordered := order(r, sites)
+	for i, s := range ordered {
 		route := Route{Site: s.Name, Attempts: i + 1}
-		if s.Unfollowed && s.Healthy > 0 && lastResort.Site == "" {
-			lastResort = route
-		}
-
-		emptyPartialCopy := s.Reachable && s.Partial && s.Healthy == 0
 		switch {
-		case s.Withholds || emptyPartialCopy:
-			// The site may have instances that its copy lacks.
-			if noneHealthy() {
-				best.Unsure = true
-			}
+		case s.mayHaveUncountedInstances():
+			noneHealthySoFar := local == 0 && toBeat == 0
+			best.Unsure = best.Unsure || noneHealthySoFar
 		case !s.Reachable:
-			mayHaveInstances := s.Healthy > 0 || s.Unknown
-			if noneHealthy() && mayHaveInstances {
-				best.Unsure = true
-			}
+			// Its last copy has no healthy instance either.
 		case s.Healthy >= r.MinHealthy:
 			return route
 		case s.Healthy > toBeat:
@@ -189,12 +178,36 @@ func Choose(r api.FailoverRule, sites []Site, local int, away bool) Route {
 		}
 	}
 
-	// If a copy is stale only because the local gateways are lost, nothing suggests that its site
-	// has failed. So it is better than no instance at all.
-	if noneHealthy() && lastResort.Site != "" {
-		return lastResort
+	if noneHealthy := local == 0 && toBeat == 0; noneHealthy {
+		if route, found := lastResort(ordered); found {
+			return route
+		}
 	}
 	return best
+}
+
+// mayHaveUncountedInstances reports whether the site may have healthy instances that failover cannot
+// count on, because its copy is not complete or not current.
+func (s Site) mayHaveUncountedInstances() bool {
+	switch {
+	case s.Withholds:
+		return true
+	case s.Reachable:
+		return s.Partial && s.Healthy == 0
+	}
+	return s.Healthy > 0 || s.Unknown
+}
+
+// lastResort returns the route to the first site that had healthy instances when the local gateways
+// were lost. Its copy is stale, but nothing suggests that the site has failed. So it is better than
+// no instance at all.
+func lastResort(ordered []Site) (route Route, found bool) {
+	for i, s := range ordered {
+		if s.Unfollowed && s.Healthy > 0 {
+			return Route{Site: s.Name, Attempts: i + 1}, true
+		}
+	}
+	return Route{}, false
 }
 
 // Backup returns the site that would take over if this site and those in before failed, or "".

@@ -206,38 +206,45 @@ func (l *link) step() (pause time.Duration) {
 	// site.Writer may be based on a report from an earlier run of this gateway. So write only after
 	// the present connection has been reported.
 	published := l.report.sent.Since == next.Since
-	writing := connected && site.Writer == l.cfg.Self && published
+	isWriter := connected && site.Writer == l.cfg.Self && published
 	touched := l.takeTouched()
 
-	// If the list of exported services has changed, publish it before the copy changes. Otherwise a
-	// service that has stopped being exported would seem to have lost all its instances.
-	if writing && l.exportsChanged() {
-		l.publish(now, site)
-	}
-	if writing && !l.writing { // this gateway has just become the writer
-		l.resync(now, site)
-		l.beginCatchUp(now)
-	}
-	l.writing = writing
-
-	if writing {
-		// Compare the nodes that have changed in the store with the source again.
-		if slices.Contains(touched, anyNode) {
-			l.writer.enqueueAll()
-		}
-		nodes := slices.DeleteFunc(touched, func(node string) bool { return node == anyNode })
-		const growth = 0 // the source has not changed
-		l.writer.enqueue(nodes, growth)
-
-		pause = l.write(now)
-		l.deleteLinks(site.Gone)
+	if isWriter {
+		pause = l.stepAsWriter(now, site, touched)
 	} else {
+		l.writing = false
 		l.writer.clear()
 		next.Complete = connected && site.State == api.SiteUp
 		l.behind = false
 	}
 
 	l.publish(now, site)
+	return pause
+}
+
+// stepAsWriter is the part of step for the gateway that writes the copy. touched has the nodes that
+// have changed in the store, and so must be compared with the source again. The caller holds mu.
+func (l *link) stepAsWriter(now time.Time, site *sites.Site, touched []string) (pause time.Duration) {
+	// If the list of exported services has changed, publish it before the copy changes. Otherwise a
+	// service that has stopped being exported would seem to have lost all its instances.
+	if l.exportsChanged() {
+		l.publish(now, site)
+	}
+	if !l.writing { // this gateway has just become the writer
+		l.resync(now, site)
+		l.beginCatchUp(now)
+	}
+	l.writing = true
+
+	if slices.Contains(touched, anyNode) {
+		l.writer.enqueueAll()
+	}
+	nodes := slices.DeleteFunc(touched, func(node string) bool { return node == anyNode })
+	const growth = 0 // the source has not changed
+	l.writer.enqueue(nodes, growth)
+
+	pause = l.write(now)
+	l.deleteLinks(site.Gone)
 	return pause
 }
 
@@ -277,6 +284,22 @@ func (l *link) write(now time.Time) (pause time.Duration) {
 	if err != nil {
 		w.enqueueAll() // the failed batch has left the queue
 	}
+	l.updateComplete(now, err)
+
+	switch {
+	case limited || err != nil:
+		return limitedPause
+	case written > 0:
+		return writePause
+	}
+	return 0
+}
+
+// updateComplete notes in the next report whether the copy is complete, after the write of a batch
+// has ended with err.
+func (l *link) updateComplete(now time.Time, err error) {
+	w := &l.writer
+	next := &l.report.next
 
 	// An incomplete copy has caught up when the queue of changes is empty. For a busy site that may
 	// never happen. So it is enough that the oldest queued change came after the start of the
@@ -301,14 +324,6 @@ func (l *link) write(now time.Time) (pause time.Duration) {
 		// The catch-up is slow. 'gossip sites' shows that as a problem.
 		l.behind = true
 	}
-
-	switch {
-	case limited || err != nil:
-		return limitedPause
-	case written > 0:
-		return writePause
-	}
-	return 0
 }
 
 // deleteLinks deletes the links of gateways that are gone. One that returns writes its link again.

@@ -125,21 +125,28 @@ func (l *link) connect(ctx context.Context, s *source, site config.Site) error {
 			}
 		})
 	}
-
-	// Ping until an error. After the end of ctx, the next ping fails.
-	pings := time.NewTicker(pingInterval)
-	defer pings.Stop()
-	for err == nil {
-		watchdog.Reset(deadTime)
-		select {
-		case <-pings.C:
-		case <-ctx.Done():
-		}
-		err = l.ping(ctx, c, s)
+	if err == nil {
+		err = l.keepPinging(ctx, c, s, watchdog)
 	}
 
 	// If the watchdog or the watch has ended the connection, that is the better reason.
 	return cmp.Or(context.Cause(ctx), err)
+}
+
+// keepPinging pings a source until that fails. Each answer restarts the watchdog.
+func (l *link) keepPinging(ctx context.Context, c *client.Client, s *source, watchdog *time.Timer) error {
+	pings := time.NewTicker(pingInterval)
+	defer pings.Stop()
+	for {
+		watchdog.Reset(deadTime)
+		select {
+		case <-pings.C:
+		case <-ctx.Done(): // the next ping fails
+		}
+		if err := l.ping(ctx, c, s); err != nil {
+			return err
+		}
+	}
 }
 
 type dialFunc = func(ctx context.Context, network, addr string) (net.Conn, error)
