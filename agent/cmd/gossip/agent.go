@@ -136,29 +136,9 @@ func (c *cli) runAgent(ctx context.Context, src *config.Source, check bool) erro
 	}
 	_ = os.Unsetenv(config.InvitationVariable) // handlers and checks inherit the environment
 
-	cfg, files, warnings, err := src.Load()
-	if check {
-		// Root can read files that the service cannot, so load them again as the user of the
-		// service.
-		switchedUser, rightsErr := p.useServiceRights(ctx, files)
-		if rightsErr != nil {
-			return fatal("", rightsErr)
-		}
-		if switchedUser {
-			cfg, files, warnings, err = src.Load()
-		}
-		p.listFiles(files)
-	}
-
-	for _, w := range warnings {
-		p.printStatus("%s", w)
-	}
+	cfg, err := p.loadFirstConfig(ctx, check)
 	if err != nil {
-		return p.reportConfigErrors(err)
-	}
-	if cfg.DataDir == "" && !cfg.DataDirSet && cfg.SnapshotPath == "" {
-		p.printStatus("Warning: this agent will not remember its cluster after a restart, " +
-			"because this user has no home directory (set -data-dir)")
+		return err
 	}
 	p.cfg = withInvitation(cfg)
 
@@ -201,7 +181,42 @@ func (c *cli) runAgent(ctx context.Context, src *config.Source, check bool) erro
 		return fatal("", err)
 	}
 	defer metrics.Stop()
+	return p.serve(ctx, c.ready)
+}
 
+// loadFirstConfig loads the configuration with which the agent starts, and prints its warnings and
+// errors. With check, it also lists the files.
+func (p *process) loadFirstConfig(ctx context.Context, check bool) (config.Config, error) {
+	cfg, files, warnings, loadErr := p.src.Load()
+	if check {
+		// Root can read files that the service cannot, so load them again as the user of the
+		// service.
+		switchedUser, err := p.useServiceRights(ctx, files)
+		if err != nil {
+			return cfg, fatal("", err)
+		}
+		if switchedUser {
+			cfg, files, warnings, loadErr = p.src.Load()
+		}
+		p.listFiles(files)
+	}
+
+	for _, w := range warnings {
+		p.printStatus("%s", w)
+	}
+	if loadErr != nil {
+		return cfg, p.reportConfigErrors(loadErr)
+	}
+	if cfg.DataDir == "" && !cfg.DataDirSet && cfg.SnapshotPath == "" {
+		p.printStatus("Warning: this agent will not remember its cluster after a restart, " +
+			"because this user has no home directory (set -data-dir)")
+	}
+	return cfg, nil
+}
+
+// serve starts the agent, and runs it until it must stop. When the agent is ready, serve tells
+// systemd, and calls onReady unless that is nil.
+func (p *process) serve(ctx context.Context, onReady func(signals chan<- os.Signal)) error {
 	if err := p.start(ctx); err != nil {
 		return err
 	}
@@ -210,8 +225,8 @@ func (c *cli) runAgent(ctx context.Context, src *config.Source, check bool) erro
 	if err := systemd.Notify(systemd.Ready); err != nil {
 		p.printError("%w", err)
 	}
-	if c.ready != nil {
-		c.ready(p.signals)
+	if onReady != nil {
+		onReady(p.signals)
 	}
 
 	result := p.wait(ctx)
@@ -464,27 +479,29 @@ func (p *process) wait(ctx context.Context) error {
 
 		case sig := <-p.signals:
 			p.printStatus("Caught signal: %v", sig)
-			var graceful bool
-			switch sig {
-			case syscall.SIGHUP:
-				p.reload()
-				continue
-			case os.Interrupt:
-				graceful = !p.cfg.SkipLeaveOnInterrupt
-			default:
-				graceful = p.cfg.LeaveOnTerminate
+			if sig != syscall.SIGHUP {
+				return p.prepareStop(ctx, sig)
 			}
-
-			// Only a stop by systemd waits for running handlers.
-			if p.getenv("NOTIFY_SOCKET") != "" {
-				p.awaitHandlers(ctx)
-			}
-			if !graceful {
-				return nil
-			}
-			return p.leave(ctx)
+			p.reload()
 		}
 	}
+}
+
+// prepareStop handles SIGINT or SIGTERM. It leaves the cluster if the settings ask for that.
+func (p *process) prepareStop(ctx context.Context, sig os.Signal) error {
+	leaveCluster := p.cfg.LeaveOnTerminate
+	if sig == os.Interrupt {
+		leaveCluster = !p.cfg.SkipLeaveOnInterrupt
+	}
+
+	// Only a stop by systemd waits for running handlers.
+	if p.getenv("NOTIFY_SOCKET") != "" {
+		p.awaitHandlers(ctx)
+	}
+	if !leaveCluster {
+		return nil
+	}
+	return p.leave(ctx)
 }
 
 // awaitHandlers waits up to handlerWait for the running handlers. The whole agent keeps running

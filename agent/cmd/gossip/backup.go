@@ -261,6 +261,15 @@ func checkLastBackup(path string, mayReplace func(*backup.File) error) error {
 		return fmt.Errorf("cannot compare with the last backup: %w", err)
 	}
 	defer func() { _ = in.Close() }()
+	if err := checkReplaceable(in, mayReplace); err != nil {
+		return fmt.Errorf("%s stays as it is: %w; "+
+			"if the cluster was lost, run 'gossip restore'; otherwise name another file", path, err)
+	}
+	return nil
+}
+
+// checkReplaceable reads an existing file, and returns the reason to keep it, or nil.
+func checkReplaceable(in *os.File, mayReplace func(*backup.File) error) error {
 	text, err := textfile.Read(in, maxImport)
 	var last *backup.File
 	if err == nil {
@@ -269,15 +278,10 @@ func checkLastBackup(path string, mayReplace func(*backup.File) error) error {
 
 	switch {
 	case err == nil:
-		err = mayReplace(last)
+		return mayReplace(last)
 	case errors.As(err, new(*versions.NewerError)), errors.As(err, new(*fs.PathError)):
-		// A newer version wrote the file, or it cannot be read. It may be valid, so it stays.
+		return err // a newer version wrote the file, or it cannot be read, so it may be a valid backup
 	default:
 		return nil // the file cannot be restored, so nothing is lost with it
 	}
-	if err != nil {
-		return fmt.Errorf("%s stays as it is: %w; "+
-			"if the cluster was lost, run 'gossip restore'; otherwise name another file", path, err)
-	}
-	return nil
 }

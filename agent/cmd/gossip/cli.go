@@ -320,17 +320,23 @@ func explainFlagError(fs *flag.FlagSet, err error, words []string) string {
 		text = strings.Replace(text, ": parse error", ": want true or false", 1)
 	}
 
-	// Only the type of the flag shows whether a number was expected. What remains is a duration.
+	if problem, ok := strings.CutSuffix(text, ": parse error"); ok && endsWithNumberFlag(fs, problem) {
+		text = problem + ": want a whole number"
+	}
+	return strings.Replace(text, ": parse error", ": want a duration such as 30s", 1)
+}
+
+// endsWithNumberFlag reports whether the last word of text is a flag that takes a whole number.
+func endsWithNumberFlag(fs *flag.FlagSet, text string) (found bool) {
 	fs.VisitAll(func(f *flag.Flag) {
-		getter, ok := f.Value.(flag.Getter)
-		if before, found := strings.CutSuffix(text, " -"+f.Name+": parse error"); found && ok {
+		if getter, ok := f.Value.(flag.Getter); ok && strings.HasSuffix(text, " -"+f.Name) {
 			switch getter.Get().(type) {
 			case int, uint, uint64:
-				text = before + " -" + f.Name + ": want a whole number"
+				found = true
 			}
 		}
 	})
-	return strings.Replace(text, ": parse error", ": want a duration such as 30s", 1)
+	return found
 }
 
 func flagNames(fs *flag.FlagSet) (names []string) {

@@ -165,29 +165,10 @@ func (c *cli) serveDNS(ctx context.Context, src *zoneSource) error {
 	}
 	defer func() { _ = bridge.Close() }() // if an error occurs before the end
 
-	// follow keeps the mirror up to date, from the file or from the agent, until its context ends.
-	var follow func(context.Context)
-	if src.members != "" {
-		file := mirror.Open(src.members)
-		if err := m.Load(file); err != nil {
-			return err
-		}
-		follow = func(ctx context.Context) { m.FollowFile(ctx, file) }
-	} else {
-		watcher := client.NewWatcher(client.WatcherConfig{
-			Client:     agent,
-			External:   true,
-			Require:    []string{access.All},
-			MaxBackoff: maxPause,
-		})
-		follow = func(ctx context.Context) {
-			var running sync.WaitGroup
-			running.Go(func() { _ = watcher.Run(ctx) }) // its error is ctx's
-			m.Follow(ctx, watcher)
-			running.Wait()
-		}
+	follow, err := src.follower(m, agent)
+	if err != nil {
+		return err
 	}
-
 	if err := bridge.Start(); err != nil {
 		return err
 	}
@@ -214,6 +195,31 @@ func (c *cli) serveDNS(ctx context.Context, src *zoneSource) error {
 	follow(ctx)
 	running.Wait()
 	return bridge.Close()
+}
+
+// follower returns a function that keeps the mirror up to date until its context ends. The members
+// come from -members-file, which is loaded at once, or else from the agent.
+func (s *zoneSource) follower(m *mirror.Mirror, agent client.Config) (func(context.Context), error) {
+	if s.members != "" {
+		file := mirror.Open(s.members)
+		if err := m.Load(file); err != nil {
+			return nil, err
+		}
+		return func(ctx context.Context) { m.FollowFile(ctx, file) }, nil
+	}
+
+	watcher := client.NewWatcher(client.WatcherConfig{
+		Client:     agent,
+		External:   true,
+		Require:    []string{access.All},
+		MaxBackoff: maxPause,
+	})
+	return func(ctx context.Context) {
+		var running sync.WaitGroup
+		running.Go(func() { _ = watcher.Run(ctx) }) // its error is ctx's
+		m.Follow(ctx, watcher)
+		running.Wait()
+	}, nil
 }
 
 // dnsAddrsText lists the addresses of a DNS server.

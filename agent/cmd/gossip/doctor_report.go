@@ -149,7 +149,7 @@ func readJournal(ctx context.Context) (string, error) {
 
 // stacks returns the redacted stacks that agents have saved after a crash or a hang, in the folders
 // of the data directory. After an error, it continues, and also returns what it could read.
-func (b *bugReport) stacks(context.Context) (text string, err error) {
+func (b *bugReport) stacks(context.Context) (string, error) {
 	cfg, _ := b.load() // the report's section "settings" shows this error
 
 	// Unless a flag or a setting names the data directory, try the usual places.
@@ -158,33 +158,46 @@ func (b *bugReport) stacks(context.Context) (text string, err error) {
 		dirs = []string{dir}
 	}
 
+	var saved savedStacks
 	for _, dir := range dirs {
 		// If several places are tried, a missing place is no error.
-		folders, listErr := os.ReadDir(dir)
-		unusedPlace := len(dirs) > 1 && errors.Is(listErr, fs.ErrNotExist)
-		if err == nil && !unusedPlace {
-			err = listErr
+		folders, err := os.ReadDir(dir)
+		unusedPlace := len(dirs) > 1 && errors.Is(err, fs.ErrNotExist)
+		if !unusedPlace {
+			saved.keepFirstError(err)
 		}
-
-		// Each agent has a folder. Its two files need not exist, but a denied access is reported.
-		for _, folder := range folders {
-			for _, name := range []string{selfcheck.CrashFile, selfcheck.StacksFile} {
-				path := filepath.Join(dir, folder.Name(), name)
-				info, statErr := os.Lstat(path) // root must not follow a link that the agent's user has made
-				if errors.Is(statErr, fs.ErrPermission) {
-					err = statErr
-				}
-				if statErr != nil || !info.Mode().IsRegular() || info.Size() <= 0 {
-					continue
-				}
-
-				saved, readErr := os.ReadFile(path)
-				text += path + ", " + info.ModTime().Format(time.RFC3339) + "\n" + redact(string(saved), harmlessStacks)
-				if err == nil {
-					err = readErr
-				}
-			}
+		for _, folder := range folders { // each agent has one
+			saved.addFile(filepath.Join(dir, folder.Name(), selfcheck.CrashFile))
+			saved.addFile(filepath.Join(dir, folder.Name(), selfcheck.StacksFile))
 		}
 	}
-	return text, err
+	return saved.text, saved.err
+}
+
+// savedStacks collects the text of files with stacks, and one error to report with it.
+type savedStacks struct {
+	text string
+	err  error
+}
+
+// addFile appends a redacted file, if that is a regular file with content.
+func (s *savedStacks) addFile(path string) {
+	info, err := os.Lstat(path) // root must not follow a link that the agent's user has made
+	if errors.Is(err, fs.ErrPermission) {
+		s.err = err // a denied access replaces any earlier error
+		return
+	}
+	if err != nil || !info.Mode().IsRegular() || info.Size() <= 0 {
+		return
+	}
+
+	data, err := os.ReadFile(path)
+	s.text += path + ", " + info.ModTime().Format(time.RFC3339) + "\n" + redact(string(data), harmlessStacks)
+	s.keepFirstError(err)
+}
+
+func (s *savedStacks) keepFirstError(err error) {
+	if s.err == nil {
+		s.err = err
+	}
 }

@@ -79,8 +79,8 @@ func heapBytes(metric string) uint64 {
 // followHeap adjusts the garbage collector after each collection, until ctx ends. It also returns
 // free memory to the operating system after the live heap has grown or shrunk a lot.
 func followHeap(ctx context.Context) {
-	var beforeGrowth uint64 // the live heap when free memory was last returned
-	var peak uint64         // the largest live heap since then
+	var baseline uint64 // the live heap when free memory was last returned
+	var peak uint64     // the largest live heap since then
 	percent := gcPercent
 	busy := false
 	for {
@@ -89,19 +89,19 @@ func followHeap(ctx context.Context) {
 		collected := make(chan struct{})
 		runtime.AddCleanup(new(*byte), func(c chan struct{}) { close(c) }, collected)
 
-		var grown <-chan time.Time // nil, and so never ready, unless the heap has grown a lot
-		if peak > beforeGrowth+largeRoom {
-			grown = time.After(afterGrowth)
+		var atRest <-chan time.Time // nil, and so never ready, unless the heap has grown a lot
+		if peak > baseline+largeRoom {
+			atRest = time.After(afterGrowth)
 		}
 
 		select {
 		case <-collected:
 			// Adjust the collector below.
-		case <-grown:
+		case <-atRest:
 			// The heap has grown, and no collection has followed for a while: the agent is at rest.
 			debug.FreeOSMemory()
 			peak = heapBytes("/gc/heap/live:bytes")
-			beforeGrowth = peak
+			baseline = peak
 			continue
 		case <-ctx.Done():
 			return
@@ -121,7 +121,7 @@ func followHeap(ctx context.Context) {
 		peak = max(peak, live)
 		if peak-live > shrinkage && time.Since(began) >= busyGC {
 			peak = live
-			beforeGrowth = live
+			baseline = live
 			debug.FreeOSMemory()
 		}
 	}

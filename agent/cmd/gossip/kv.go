@@ -321,35 +321,58 @@ func (c *cli) kvResult(
 		return resp, text, nil
 	}
 
-	// For one key, wait for its version and its handlers. For a prefix, wait until the stores are
-	// equal.
-	written := resp.Entries[0]
-	req := api.KVStatusRequest{Key: write.Key, Wait: wait, Handled: true, Version: written.Version}
+	var report string
 	if write.Prefix {
-		req = api.KVStatusRequest{Wait: wait}
+		value, report, err = c.awaitEqualStores(ctx, cl, wait)
+	} else {
+		value, report, err = c.awaitWritten(ctx, cl, write.Key, resp.Entries[0], wait)
 	}
-	status, err := cl.KVStatus(ctx, req)
+	return value, text + report, err
+}
+
+// awaitEqualStores waits until all members have the same entries. It returns their status as a
+// value for JSON, and as text.
+func (c *cli) awaitEqualStores(ctx context.Context, cl *client.Client, wait time.Duration) (any, string, error) {
+	status, err := cl.KVStatus(ctx, api.KVStatusRequest{Wait: wait})
 	if err != nil {
-		return nil, text, fmt.Errorf("the change was made, but the members could not be compared: %w", err)
+		return nil, "", notCompared(err)
+	}
+	if !status.OK {
+		err = errSilent
+	}
+	return status, c.kvStatusText("", status), err
+}
+
+// awaitWritten waits until all members have the written version of a key, and have run their
+// handlers. It returns their status as a value for JSON, and as text.
+func (c *cli) awaitWritten(
+	ctx context.Context, cl *client.Client, key string, written api.Entry, wait time.Duration,
+) (any, string, error) {
+	status, err := cl.KVStatus(ctx, api.KVStatusRequest{Key: key, Wait: wait, Handled: true, Version: written.Version})
+	if err != nil {
+		return nil, "", notCompared(err)
 	}
 
 	// Another write may have replaced the value during the wait.
-	if !write.Prefix {
-		current := status.Entry
-		replaced := current == nil || current.Version != written.Version || current.Writer != written.Writer
-		if replaced {
-			status.OK = false
-			return status, text + replacedText(current), errSilent
-		}
+	current := status.Entry
+	replaced := current == nil || current.Version != written.Version || current.Writer != written.Writer
+	if replaced {
+		status.OK = false
+		return status, replacedText(current), errSilent
 	}
 
 	handlerRan := slices.ContainsFunc(status.Members, func(m api.KVMember) bool { return len(m.Handlers) > 0 })
 	if !status.OK {
 		err = errSilent
-	} else if !write.Prefix && !handlerRan {
-		c.notef("no member has run a handler for %q", write.Key)
+	} else if !handlerRan {
+		c.notef("no member has run a handler for %q", key)
 	}
-	return status, text + c.kvStatusText(req.Key, status), err
+	return status, c.kvStatusText(key, status), err
+}
+
+// notCompared wraps an error of the wait that follows a successful write.
+func notCompared(err error) error {
+	return fmt.Errorf("the change was made, but the members could not be compared: %w", err)
 }
 
 // warnOutsideFolder names the deleted keys that a user who meant a folder does not expect: the

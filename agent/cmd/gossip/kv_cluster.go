@@ -131,8 +131,8 @@ func (counts *kvStatusCounts) add(m api.KVMember) {
 }
 
 // kvMemberDetail describes the status and the handlers of a member. key is "" if all entries were
-// compared. rollout is the unfinished rollout of the key, or nil. The member must not have the
-// candidate, which is the new value of that rollout.
+// compared. rollout is the unfinished rollout of the key, or nil. The new value of a rollout is its
+// candidate; kvStatusText itself describes the members that have it.
 func (st style) kvMemberDetail(key string, m api.KVMember, rollout *api.Rollout) string {
 	detail := kvStatusWords[m.Status]
 	if rollout != nil && m.Status == api.KVSame {

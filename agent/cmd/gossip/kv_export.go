@@ -94,14 +94,14 @@ func (c *cli) readEntries(ctx context.Context, cl *client.Client, prefix string,
 	if err != nil && !errors.Is(err, client.ErrUnsupported) {
 		return nil, err
 	}
-	listed := entries // the sorted part, without the keys that are appended below
+	var withoutValue []api.Entry
 	compareKey := func(e api.Entry, key string) int { return strings.Compare(e.Key, key) }
 	for _, key := range protected {
-		if _, found := slices.BinarySearchFunc(listed, key, compareKey); !found {
-			entries = append(entries, api.Entry{Key: key, Protected: true, Deleted: true})
+		if _, found := slices.BinarySearchFunc(entries, key, compareKey); !found {
+			withoutValue = append(withoutValue, api.Entry{Key: key, Protected: true, Deleted: true})
 		}
 	}
-	return entries, nil
+	return append(entries, withoutValue...), nil
 }
 
 // protectOutput lets only its owner read the file that the shell has created for standard output. A

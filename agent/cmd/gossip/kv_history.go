@@ -110,24 +110,29 @@ func kvEarlier(ctx context.Context, cl *client.Client, key string, version uint6
 	}
 
 	// These are the versions with another value than the present one, newest first.
-	var others []api.Entry
+	var differing []api.Entry
 	for _, e := range history {
 		sameAsPresent := exists && e.Flags == present.Flags && bytes.Equal(e.Value, present.Value)
 		if !e.Deleted && !sameAsPresent {
-			others = append(others, e)
+			differing = append(differing, e)
 		}
 	}
 
+	if version != 0 {
+		// Two concurrent writes can have the same version number. Search the differing values
+		// first, to find the write that has lost the conflict, and not the present value.
+		earlier, err = findVersion(append(differing, history...), key, version)
+		return present, earlier, err
+	}
+	if len(differing) > 0 && !missesVersion(history, differing[0]) {
+		return present, differing[0], nil
+	}
+
+	// Explain why the previous value is not known.
 	switch {
-	case version != 0:
-		// Two concurrent writes can have the same version number. Search others first, so that the
-		// number finds the value that has lost the conflict, and not the present value.
-		earlier, err = findVersion(append(others, history...), key, version)
-	case len(others) > 0 && missesVersion(history, others[0]):
+	case len(differing) > 0:
 		err = fmt.Errorf("this agent has missed a version of %q after %s; try another member, or choose one with -version",
-			key, versionText(others[0]))
-	case len(others) > 0:
-		earlier = others[0]
+			key, versionText(differing[0]))
 	case present.Protected:
 		err = fmt.Errorf("this agent has no earlier value of %q, and only 'gossip rollout start' changes this protected key", key)
 	case len(history) == 0:

@@ -182,56 +182,65 @@ func onlyMark(e api.Entry) bool { return e.Deleted && e.Protected }
 // both. If the input protects the key but the store does not, readers are the members that would
 // act on a new value at once, by a handler or template.
 func (p *importPlan) add(e api.Entry, change api.KeyChange, readers []string, o importOptions) bool {
-	// what is the word for the column CHANGE. It is "" if the value stays the same.
-	what := change.Change
-	if onlyMark(e) {
-		what = ""
-	} else if e.Deleted {
-		what = api.KeyDeleted
+	addsMark := e.Protected && !change.Protected
+	valueChange := changeOfValue(e, change)
+	if valueChange == "" {
+		if !addsMark {
+			p.equal++
+			return false
+		}
+		p.addRow("marked", e, change)
+		return true
 	}
 
-	sameValue := what == ""
-	addsMark := e.Protected && !change.Protected
+	// Only a rollout should change the value if the store protects the key, if the input protects
+	// it and members act on it, or if the key has a running rollout that must not be ended.
 	keepsRollout := o.keepRollouts && change.Rollout != ""
-	switch {
-	case sameValue && !addsMark:
-		p.equal++
-		return false
-	case sameValue:
-		what = "marked"
-	case change.Protected || len(readers) > 0 || keepsRollout:
-		// Only a rollout should change this value: the store protects the key, or the input protects
-		// it and members act on it, or the key has a running rollout that must not be ended.
+	needsRollout := change.Protected || len(readers) > 0 || keepsRollout
+	if needsRollout {
 		p.readers = append(p.readers, readers...)
 		p.protected = append(p.protected, e.Key)
-		if *o.skipProtected {
-			what = "skipped"
+	}
+	if needsRollout && *o.skipProtected {
+		p.addRow("skipped", e, change)
+		if addsMark {
+			// The user will roll the value out, but a rollout does not protect a key. So write the
+			// mark alone, which an entry expresses by being both Protected and Deleted.
+			p.writes = append(p.writes, api.Entry{Key: e.Key, Protected: true, Deleted: true})
 		}
+		return false
 	}
 
-	// If the value changes, note whether that ends a rollout, or concerns a key that has had
-	// rollouts.
-	if what != "skipped" && what != "marked" {
-		if change.Rollout != "" {
-			p.running = append(p.running, e.Key)
-		} else if change.RolledOut && !change.Protected {
-			p.rolledOut = append(p.rolledOut, e.Key)
-		}
-		p.changed = append(p.changed, e.Key)
+	// The value changes. Note whether that ends a rollout, or concerns a key that has had rollouts.
+	if change.Rollout != "" {
+		p.running = append(p.running, e.Key)
+	} else if change.RolledOut && !change.Protected {
+		p.rolledOut = append(p.rolledOut, e.Key)
 	}
+	p.changed = append(p.changed, e.Key)
+	p.addRow(valueChange, e, change)
+	return true
+}
 
-	row := []string{what, clean(e.Key)}
+// changeOfValue returns whether writing e would add, replace or delete the value of its key, as a
+// word such as api.KeyAdded. It returns "" if the value would stay the same.
+func changeOfValue(e api.Entry, change api.KeyChange) string {
+	switch {
+	case onlyMark(e):
+		return ""
+	case e.Deleted:
+		return api.KeyDeleted
+	}
+	return change.Change
+}
+
+// addRow adds the key of e to the table of the plan. label is the word for the column CHANGE.
+func (p *importPlan) addRow(label string, e api.Entry, change api.KeyChange) {
+	row := []string{label, clean(e.Key)}
 	if state := keyState(e.Protected || change.Protected, change.Rollout); state != "" {
 		row = append(row, state)
 	}
 	p.rows = append(p.rows, row)
-
-	// The user will roll the skipped value out, but a rollout does not protect a key. So write the
-	// mark alone, which an entry expresses by being both Protected and Deleted.
-	if what == "skipped" && addsMark {
-		p.writes = append(p.writes, api.Entry{Key: e.Key, Protected: true, Deleted: true})
-	}
-	return what != "skipped"
 }
 
 // entrySizes describes entries so that the agent can compare them without their values.
@@ -467,14 +476,21 @@ func (p *importPlan) writeBatch(
 	}
 
 	resp, err := writeWhenAllowed(ctx, cl, req)
+	if err != nil {
+		return resp, err
+	}
+
 	for _, e := range batch {
-		if onlyMark(e) && err == nil {
-			var mark api.KVProtectResponse
-			mark, err = cl.KVProtect(ctx, api.KVProtectRequest{Key: e.Key})
-			resp.Warnings = append(resp.Warnings, mark.Warnings...)
+		if !onlyMark(e) {
+			continue
+		}
+		mark, err := cl.KVProtect(ctx, api.KVProtectRequest{Key: e.Key})
+		resp.Warnings = append(resp.Warnings, mark.Warnings...)
+		if err != nil {
+			return resp, err
 		}
 	}
-	return resp, err
+	return resp, nil
 }
 
 // writeWhenAllowed repeats a write while other clients use up the write rate.

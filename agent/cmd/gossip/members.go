@@ -69,7 +69,7 @@ func (r request) showMembers(ctx context.Context, cl *client.Client, req api.Mem
 		return failed("Error retrieving members", err)
 	}
 
-	known := memberNames(members)
+	matchingFilters := memberNames(members)
 	members, missing := selectMembers(members, names)
 	var versions map[string]string
 	if detailed {
@@ -88,12 +88,12 @@ func (r request) showMembers(ctx context.Context, cl *client.Client, req api.Mem
 		err = c.printf("%s\n", c.membersText(members))
 	}
 
-	if len(known) == 0 {
+	if len(matchingFilters) == 0 {
 		c.noteNoMatch(ctx, cl, req)
 	}
 	if err == nil && len(missing) > 0 {
 		err = fmt.Errorf("no such member: %s%s ('gossip members' without options and names lists all)",
-			strings.Join(missing, ", "), suggestMember(names, known))
+			strings.Join(missing, ", "), suggestMember(names, matchingFilters))
 	}
 	return err
 }

@@ -82,14 +82,14 @@ func (c *cli) reachability(ctx context.Context, cl *client.Client, form format, 
 		Unexpected: []string{},
 		Duplicates: []string{},
 	}
-	text := form == formatText
-	if text {
+	if form == formatText {
 		if err := c.printf("Total members: %d, live members: %d\nStarting reachability test...\n", r.Members, r.Live); err != nil {
 			return err
 		}
 	}
 
 	req := api.QueryRequest{Name: pingQuery, RequestAck: true}
+	showDetails := verbose && form == formatText
 	seen := map[string]bool{}
 	start := time.Now()
 	stream, err := cl.Query(ctx, req)
@@ -107,7 +107,7 @@ func (c *cli) reachability(ctx context.Context, cl *client.Client, form format, 
 			r.Acks = append(r.Acks, rec.From)
 		}
 		seen[rec.From] = true
-		if text && verbose {
+		if showDetails {
 			return c.printf("\tAck from '%s'\n", clean(rec.From))
 		}
 		return nil
@@ -121,12 +121,12 @@ func (c *cli) reachability(ctx context.Context, cl *client.Client, form format, 
 
 	r.Seconds = time.Since(start).Seconds()
 	r.compare(live, seen)
-	if text && verbose {
+	if showDetails {
 		if err := c.printf("Query time: %0.2f sec, time to last response: %0.2f sec\n", r.Seconds, r.Last); err != nil {
 			return err
 		}
 	}
-	if text {
+	if form == formatText {
 		err = c.printf("%s", r.verdict())
 	} else {
 		err = c.printJSON(r)

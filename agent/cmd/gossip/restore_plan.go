@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -81,21 +82,9 @@ func (r *restore) plan(ctx context.Context, cl *client.Client) (p restorePlan, e
 		return p, fmt.Errorf("the agent may lack data: %w", err)
 	}
 
-	// Keys that only the cluster has are deleted with -delete, and otherwise kept. Protections are
-	// kept.
-	entries := r.selection.Of(r.file.Entries)
 	onlyInCluster := r.file.Lacks(present)
-	for _, e := range r.selection.Of(onlyInCluster) {
-		if r.remove {
-			entries = append(entries, api.Entry{Key: e.Key, Deleted: true})
-		} else {
-			p.kept = append(p.kept, []string{"kept", clean(e.Key), "not in the backup"})
-		}
-	}
-	for _, key := range r.file.Unprotected(r.selection.Of(present)) {
-		p.kept = append(p.kept, []string{"kept", clean(key), "its protection, which is not in the backup"})
-	}
-
+	entries, kept := r.selectEntries(present, onlyInCluster)
+	p.kept = kept
 	if p.importPlan, err = r.planImport(ctx, cl, entries, p.options); err != nil {
 		return p, err
 	}
@@ -130,6 +119,23 @@ func (r *restore) plan(ctx context.Context, cl *client.Client) (p restorePlan, e
 	p.handlers = handlerRows(readers.Readers, p.changed)
 	p.unknown = readers.Unknown
 	return p, err
+}
+
+// selectEntries returns the entries to import, and table rows for what the cluster keeps although
+// the backup lacks it. Such keys are deleted with -delete. Such protections always stay.
+func (r *restore) selectEntries(present, onlyInCluster []api.Entry) (entries []api.Entry, kept [][]string) {
+	entries = r.selection.Of(r.file.Entries)
+	for _, e := range r.selection.Of(onlyInCluster) {
+		if r.remove {
+			entries = append(entries, api.Entry{Key: e.Key, Deleted: true})
+		} else {
+			kept = append(kept, []string{"kept", clean(e.Key), "not in the backup"})
+		}
+	}
+	for _, key := range r.file.Unprotected(r.selection.Of(present)) {
+		kept = append(kept, []string{"kept", clean(key), "its protection, which is not in the backup"})
+	}
+	return entries, kept
 }
 
 // isNew reports whether the store of an agent has nothing but what an interrupted restore has left.
@@ -169,36 +175,41 @@ func (r *restore) checkFounding() error {
 // handlerRows lists the handlers that a change of the keys would run. A reader is a handler or a
 // template on one member. Members that run the same command for the same keys share a row.
 func handlerRows(readers []api.KVReader, keys []string) (rows [][]string) {
-	members := map[[2]string][]string{} // by the command of the handler and the text of its keys
-	matched := map[string]string{}      // the text of the matching keys, by the prefixes of a handler
+	type group struct{ command, keys string }
+	members := map[group][]string{}
+	cache := map[string]string{} // results of matchingKeysText, because most members have the same handlers
 	for _, reader := range readers {
-		id := fmt.Sprintf("%q", reader.Prefixes)
-		if _, known := matched[id]; !known { // most members have the same handlers
-			var matching []string
-			for _, key := range keys {
-				if kvhandler.RunsFor(reader.Prefixes, key) {
-					matching = append(matching, key)
-				}
-			}
-			matched[id] = phrase.Some(matching)
+		prefixes := fmt.Sprintf("%q", reader.Prefixes)
+		keysText, cached := cache[prefixes]
+		if !cached {
+			keysText = matchingKeysText(reader, keys)
+			cache[prefixes] = keysText
 		}
-		if matched[id] == "" {
-			continue
+		if keysText != "" {
+			g := group{command: cmp.Or(reader.Command, "templates of gossip-lbsync"), keys: keysText}
+			members[g] = append(members[g], reader.Member)
 		}
-
-		group := [2]string{reader.Command, matched[id]}
-		if reader.Command == "" {
-			group[0] = "templates of gossip-lbsync"
-		}
-		members[group] = append(members[group], reader.Member)
 	}
 
-	groups := slices.SortedFunc(maps.Keys(members), func(a, b [2]string) int { return slices.Compare(a[:], b[:]) })
-	for _, group := range groups {
-		names := strings.Join(slices.Compact(members[group]), ", ")
-		rows = append(rows, []string{clean(group[0]), "for " + clean(group[1]), "on " + clean(names)})
+	groups := slices.SortedFunc(maps.Keys(members), func(a, b group) int {
+		return cmp.Or(strings.Compare(a.command, b.command), strings.Compare(a.keys, b.keys))
+	})
+	for _, g := range groups {
+		names := strings.Join(slices.Compact(members[g]), ", ")
+		rows = append(rows, []string{clean(g.command), "for " + clean(g.keys), "on " + clean(names)})
 	}
 	return rows
+}
+
+// matchingKeysText names the keys for which a reader runs. It returns "" if there are none.
+func matchingKeysText(reader api.KVReader, keys []string) string {
+	var matching []string
+	for _, key := range keys {
+		if kvhandler.RunsFor(reader.Prefixes, key) {
+			matching = append(matching, key)
+		}
+	}
+	return phrase.Some(matching)
 }
 
 // shownRows limits each list of a preview without -check.

@@ -18,8 +18,8 @@ type tokenPlan struct {
 	warnings []string
 }
 
-// tokenDetails explains the changes that write nothing.
-var tokenDetails = map[string]string{
+// whyNotImported explains the results of an import for which nothing is written.
+var whyNotImported = map[string]string{
 	api.TokenStaysRevoked: "it was revoked after the backup",
 	api.TokenNameTaken:    "another token has its name, and stays",
 }
@@ -63,26 +63,17 @@ func (r *restore) planTokens(ctx context.Context, cl *client.Client, agent api.B
 	if err != nil {
 		return p, err
 	}
-	converted := access.RecordNames(without(p.records, r.file.Tokens)) // file tokens that become cluster tokens
-	added := false
-	for _, c := range resp.Changes {
-		detail, writesNothing := tokenDetails[c.Change]
-		if c.Change == api.TokenAdded && slices.Contains(converted, c.Name) {
-			detail = "from tokens_file; as a token of the cluster, it is valid on all hosts"
-		}
-		p.rows = append(p.rows, []string{c.Change, clean(c.Name), detail})
-		added = added || c.Change == api.TokenAdded
-		if !writesNothing {
-			p.changes++
-		}
-	}
+	fromFile := access.RecordNames(without(p.records, r.file.Tokens))
+	added := p.addChanges(resp.Changes, fromFile)
 
 	// List the tokens that the restore leaves alone.
-	for _, name := range access.RecordNames(without(missingFileTokens, p.records)) {
+	skipped := without(missingFileTokens, p.records)
+	for _, name := range access.RecordNames(skipped) {
 		const detail = "the tokens_file of this agent lacks it, so it may be revoked; see -file-tokens"
 		p.rows = append(p.rows, []string{"skipped", clean(name), detail})
 	}
-	for _, name := range access.RecordNames(without(present, r.file.Tokens, r.file.FileTokens)) {
+	onlyInCluster := without(present, r.file.Tokens, r.file.FileTokens)
+	for _, name := range access.RecordNames(onlyInCluster) {
 		p.rows = append(p.rows, []string{"kept", clean(name), "not in the backup"})
 	}
 
@@ -94,6 +85,25 @@ func (r *restore) planTokens(ctx context.Context, cl *client.Client, agent api.B
 		p.warnings = append(p.warnings, "this agent accepts the added tokens only with the setting cluster_tokens = true")
 	}
 	return p, nil
+}
+
+// addChanges lists and counts the changes of an import, and reports whether any token is added.
+// fromFile names the file tokens that would become cluster tokens.
+func (p *tokenPlan) addChanges(changes []api.TokenChange, fromFile []string) (added bool) {
+	for _, c := range changes {
+		detail, notImported := whyNotImported[c.Change]
+		if !notImported {
+			p.changes++
+		}
+		if c.Change == api.TokenAdded {
+			added = true
+			if slices.Contains(fromFile, c.Name) {
+				detail = "from tokens_file; as a token of the cluster, it is valid on all hosts"
+			}
+		}
+		p.rows = append(p.rows, []string{c.Change, clean(c.Name), detail})
+	}
+	return added
 }
 
 // without returns the lines that none of the other lists has.

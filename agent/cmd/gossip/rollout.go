@@ -349,8 +349,8 @@ type rolloutCall struct {
 func (r request) rollout(ctx context.Context, call rolloutCall) error {
 	// When a rollout is followed as JSON, its last state must be the only output. To keep r.run from
 	// printing the first response as JSON, switch to the text format, and give it an empty text.
-	quiet := call.follow && *r.format == formatJSON
-	if quiet {
+	followAsJSON := call.follow && *r.format == formatJSON
+	if followAsJSON {
 		r.format = new(formatText)
 	}
 
@@ -358,7 +358,7 @@ func (r request) rollout(ctx context.Context, call rolloutCall) error {
 	err := r.run(ctx, call.fault, func(cl *client.Client) (_ any, text string, err error) {
 		first, err = call.send(cl)
 		switch {
-		case err != nil || quiet:
+		case err != nil || followAsJSON:
 			// There is nothing to print.
 		case call.intro != nil:
 			text = call.intro(first)
@@ -371,7 +371,7 @@ func (r request) rollout(ctx context.Context, call rolloutCall) error {
 		return err
 	}
 
-	if quiet {
+	if followAsJSON {
 		return r.followRollout(ctx, first, call.goal, nil)
 	}
 	display := newProgress(r.cli.stdout, r.cli.getenv)

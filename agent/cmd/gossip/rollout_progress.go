@@ -78,23 +78,19 @@ func (p *progress) show(r api.Rollout) {
 
 	// The command stops following when the rollout ends or is paused. The exception is a pause after
 	// the loss of the agent that drives the rollout, because that agent may return.
-	over := r.State.Ended() || (r.State == api.RolloutPaused && !r.NoDriver)
+	isLast := r.State.Ended() || (r.State == api.RolloutPaused && !r.NoDriver)
+
 	// Collect the new lines: changes of members, and warnings. live has the lines to be redrawn.
 	clock := fmt.Sprintf("%6.1fs  ", time.Since(p.start).Seconds())
 	var changes strings.Builder
-	live := p.writeMembers(&changes, r, clock, over)
-	for _, text := range r.Warnings {
-		if !slices.Contains(p.warned, text) {
-			changes.WriteString(clock + "Warning: " + clean(p.unprinted(text)) + "\n")
-			p.warned = append(slices.Clip(p.warned), text)
-		}
-	}
+	live := p.writeMembers(&changes, r, clock, isLast)
+	p.writeNewWarnings(&changes, r.Warnings, clock)
 
 	// Print the headline of the rollout if it has changed. A new wave or a rollback causes the
 	// changes of members, so its headline comes first. A wait results from those changes, so its
 	// headline comes last. A terminal shows a wait only beside the progress bar.
 	headline := stepText(r)
-	announce := headline != p.headline && !over
+	announce := headline != p.headline && !isLast
 	p.headline = headline
 	waiting := r.State == api.RolloutRunning && r.Reason != ""
 	if announce && !waiting {
@@ -106,16 +102,26 @@ func (p *progress) show(r api.Rollout) {
 	}
 
 	p.drawn = 0
-	if p.terminal && !over {
+	if p.terminal && !isLast {
 		p.draw(&b, r, live)
 	}
 	_, _ = io.WriteString(p.out, b.String()) // the result counts, and it is printed separately
 }
 
+// writeNewWarnings writes a line for each warning that has not been printed yet.
+func (p *progress) writeNewWarnings(b *strings.Builder, warnings []string, clock string) {
+	for _, text := range warnings {
+		if !slices.Contains(p.warned, text) {
+			b.WriteString(clock + "Warning: " + clean(p.unprinted(text)) + "\n")
+			p.warned = append(slices.Clip(p.warned), text)
+		}
+	}
+}
+
 // writeMembers writes a line to changes for each member that has changed since the previous state.
 // On a terminal, the members that are being updated get a line in live instead, which the caller
-// redraws each time. over means that this is the last state, so that nothing will be redrawn.
-func (p *progress) writeMembers(changes *strings.Builder, r api.Rollout, clock string, over bool) (live []string) {
+// redraws each time. isLast means that this is the last state, so that nothing will be redrawn.
+func (p *progress) writeMembers(changes *strings.Builder, r api.Rollout, clock string, isLast bool) (live []string) {
 	width := 0
 	for _, m := range r.Members {
 		width = max(width, utf8.RuneCountInString(clean(m.Name)))
@@ -132,13 +138,13 @@ func (p *progress) writeMembers(changes *strings.Builder, r api.Rollout, clock s
 		p.waits[m.Name] = m.Waits
 
 		switch {
-		case p.terminal && inProgress(m.Phase) && !over:
+		case p.terminal && inProgress(m.Phase) && !isLast:
 			live = append(live, strings.Repeat(" ", len(clock))+p.memberLine(m, width))
 		case m.Phase == oldPhase && !newWait:
 			// The member has not changed.
 		case m.Phase == api.PhaseWaiting:
 			// Its turn has not come yet.
-		case m.Phase == api.PhaseSkipped && (!seenBefore || over):
+		case m.Phase == api.PhaseSkipped && (!seenBefore || isLast):
 			// It was skipped from the start or at the end, and not during the rollout.
 		default:
 			changes.WriteString(clock + p.memberLine(m, width) + "\n")

@@ -115,15 +115,7 @@ Use it for a managed database, for example. It needs an address, and has no chec
 					if len(tags) > 0 {
 						fields["tags"] = tags
 					}
-
-					var checks []any
-					if *checkHTTP != "" {
-						checks = append(checks, map[string]any{"http": *checkHTTP, "interval": interval.String()})
-					}
-					if *checkTCP != "" {
-						checks = append(checks, map[string]any{"tcp": *checkTCP, "interval": interval.String()})
-					}
-					if checks != nil {
+					if checks := checkDefinitions(*checkHTTP, *checkTCP, *interval); checks != nil {
 						fields["checks"] = checks
 					}
 					object = fields
@@ -153,6 +145,17 @@ Use it for a managed database, for example. It needs an address, and has no chec
 			}
 		},
 	}
+}
+
+// checkDefinitions returns the checks for -check-http and -check-tcp, or nil if both are empty.
+func checkDefinitions(httpURL, tcpAddr string, interval time.Duration) (checks []any) {
+	if httpURL != "" {
+		checks = append(checks, map[string]any{"http": httpURL, "interval": interval.String()})
+	}
+	if tcpAddr != "" {
+		checks = append(checks, map[string]any{"tcp": tcpAddr, "interval": interval.String()})
+	}
+	return checks
 }
 
 // readDefinition reads a service from a configuration file in HCL, or from JSON with or
@@ -262,13 +265,13 @@ func serviceSwitch(name, synopsis, help, on, off string) *command {
 			reason := ""
 			wait := false
 			force := false
-			var waiting api.ServiceUpdateRequest // the options of -wait
+			var waitOptions api.ServiceUpdateRequest
 			if name == "maintenance" {
 				fs.StringVar(&reason, "reason", "", "`TEXT`: reason, shown on all members")
 				fs.BoolVar(&force, "force", false, "with off: also if the host has not installed the release of the service")
 			} else {
 				fs.BoolVar(&wait, "wait", false, "wait until the load balancers have followed")
-				drainFlags(fs, &waiting, "with -wait: ")
+				drainFlags(fs, &waitOptions, "with -wait: ")
 			}
 
 			return func(ctx context.Context, args []string) error {
@@ -297,12 +300,12 @@ func serviceSwitch(name, synopsis, help, on, off string) *command {
 				}
 
 				if req.Drain {
-					if err := checkWaitFlags(fs, wait, waiting); err != nil {
+					if err := checkWaitFlags(fs, wait, waitOptions); err != nil {
 						return err
 					}
 				}
 				return r.run(ctx, "Error changing service", func(cl *client.Client) (any, string, error) {
-					if err := c.switchService(ctx, cl, req, wait, waiting); err != nil {
+					if err := c.switchService(ctx, cl, req, wait, waitOptions); err != nil {
 						return nil, "", err
 					}
 					return switchResult(ctx, cl, req, name, what+" "+state+"\n")
@@ -390,13 +393,7 @@ are Service, ID, Address, Port, Tags, Meta, Status, State and Traffic, and with 
 				}
 
 				return r.run(ctx, "Error listing services", func(cl *client.Client) (any, string, error) {
-					// A name outside the scope of the token must be an error, and not an empty
-					// list.
-					err := cl.CheckServices(ctx, args...)
-					if err == nil && datacenter != "" && len(args) > 0 {
-						err = cl.CheckSite(ctx, datacenter, args...)
-					}
-					if err != nil {
+					if err := checkServiceScope(ctx, cl, datacenter, args); err != nil {
 						return nil, "", err
 					}
 
@@ -405,11 +402,12 @@ are Service, ID, Address, Port, Tags, Meta, Status, State and Traffic, and with 
 					}
 
 					var list []memberService
+					var listErr error
 					allMembers := *all || datacenter != ""
 					if allMembers {
-						list, err = c.allServices(ctx, cl, datacenter)
+						list, listErr = c.allServices(ctx, cl, datacenter)
 					} else {
-						list, err = ownServices(ctx, cl)
+						list, listErr = ownServices(ctx, cl)
 					}
 
 					name := argumentAt(args, 0)
@@ -425,14 +423,26 @@ are Service, ID, Address, Port, Tags, Meta, Status, State and Traffic, and with 
 					}
 
 					filtered := name != "" || *expression != ""
-					if err == nil && filtered && len(shown) == 0 {
+					if listErr == nil && filtered && len(shown) == 0 {
 						c.notef("%s", noInstanceText(ctx, cl, name, list, allMembers))
 					}
-					return shown, c.servicesText(shown), err
+					return shown, c.servicesText(shown), listErr
 				})
 			}
 		},
 	}
+}
+
+// checkServiceScope returns an error if one of the services is outside the scope of the token.
+// Without this check, the user would just get an empty list. datacenter is "" for this site.
+func checkServiceScope(ctx context.Context, cl *client.Client, datacenter string, names []string) error {
+	if err := cl.CheckServices(ctx, names...); err != nil {
+		return err
+	}
+	if datacenter == "" || len(names) == 0 {
+		return nil
+	}
+	return cl.CheckSite(ctx, datacenter, names...)
 }
 
 // noInstanceText explains why 'service ls' shows none of the instances in a list. all means that

@@ -180,20 +180,9 @@ func hostKeysText(o setup.ServiceOptions, r setup.ServiceResult) string {
 // serviceInitText describes what 'service init' has done or would do, and the next step. r.Instance
 // is nil if no agent reports the instance yet, as with -no-start.
 func serviceInitText(o setup.ServiceOptions, r setup.ServiceResult) string {
-	var b strings.Builder
 	switch {
 	case o.DryRun:
-		for _, path := range slices.Sorted(maps.Keys(r.Files)) {
-			if text := r.Files[path]; text == "" {
-				fmt.Fprintf(&b, "Would remove %s\n", path)
-			} else {
-				fmt.Fprintf(&b, "Would write %s:\n\n%s\n", path, text)
-			}
-		}
-		if r.Installs {
-			fmt.Fprintf(&b, "Would install %s\n", clean(r.ID().String()))
-		}
-		return b.String() + "Dry run: nothing was changed\n"
+		return serviceDryRunText(r)
 	case o.Remove && len(r.Files) == 0 && !r.KeysChanged:
 		return fmt.Sprintf("This command has not set up %s on this host, so nothing was changed.\n", o.Name)
 	case o.Remove && o.NoStart:
@@ -205,7 +194,29 @@ func serviceInitText(o setup.ServiceOptions, r setup.ServiceResult) string {
 	case r.Instance == nil:
 		return fmt.Sprintf("%s is set up. When the agent has joined its cluster, it gets traffic while its check passes.\n", o.Name)
 	}
+	return instanceSetUpText(o, r)
+}
 
+// serviceDryRunText lists the files that 'service init' would change, and the release to install.
+func serviceDryRunText(r setup.ServiceResult) string {
+	var b strings.Builder
+	for _, path := range slices.Sorted(maps.Keys(r.Files)) {
+		if text := r.Files[path]; text == "" {
+			fmt.Fprintf(&b, "Would remove %s\n", path)
+		} else {
+			fmt.Fprintf(&b, "Would write %s:\n\n%s\n", path, text)
+		}
+	}
+	if r.Installs {
+		fmt.Fprintf(&b, "Would install %s\n", clean(r.ID().String()))
+	}
+	return b.String() + "Dry run: nothing was changed\n"
+}
+
+// instanceSetUpText describes the health of the instance after 'service init'. If the service
+// awaits its first deploy, the text ends with the command for that.
+func instanceSetUpText(o setup.ServiceOptions, r setup.ServiceResult) string {
+	var b strings.Builder
 	name := o.Name
 	if r.Release != "" {
 		name += " " + clean(r.ID().String())

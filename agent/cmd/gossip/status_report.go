@@ -288,41 +288,48 @@ func (r *statusReport) addDeployed(f statusFacts) {
 
 	r.Deployed = []deployedValue{}
 	for _, e := range f.deployed.value {
-		d := deployedValue{
-			Key:       e.Key,
-			Value:     rollout.ReleaseName(e.Value),
-			Version:   e.Version,
-			Time:      e.Time,
-			Protected: e.Protected,
-		}
-		if !e.Deleted {
-			d.Size = new(len(e.Value))
-		}
-
-		// Promoted is the rollout that has brought the present value. Later is the newest rollout
-		// that has tried to replace it. Origin strips their members, so the hosts on which a
-		// rollback has failed come from the full list.
-		d.Promoted, d.Later = rollout.Origin(f.rollouts.value, e.Key, e.Version)
-		if d.Later != nil && d.Later.State == api.RolloutRolledBack {
-			later := slices.IndexFunc(f.rollouts.value, func(r api.Rollout) bool { return r.ID == d.Later.ID })
-			d.ReturnFailed = rollout.ReturnFailed(f.rollouts.value[later])
-		}
-		for _, s := range f.deploys.value {
-			if api.DeployKey(s.Service) == e.Key {
-				d.Differs = problems.Differing(s)
-				d.NoHosts = problems.WithoutHosts(s)
-			}
-		}
+		d := f.describeDeployed(e)
 
 		// Show a key without a value only if a rollout has tried to give it one. Hide the key of a
 		// retired service, whose release was deleted after its last deploy.
-		hasValue := d.Size != nil
-		if hasValue || (d.Later != nil && !problems.Retired(f.rollouts.value, e.Key)) {
+		if !e.Deleted || (d.Later != nil && !problems.Retired(f.rollouts.value, e.Key)) {
 			r.Deployed = append(r.Deployed, d)
 		}
 	}
 
 	slices.SortStableFunc(r.Deployed, func(a, b deployedValue) int { return b.Time.Compare(a.Time) })
+}
+
+// describeDeployed combines an entry with the facts about its rollouts, and about the service whose
+// release it is.
+func (f *statusFacts) describeDeployed(e api.Entry) deployedValue {
+	d := deployedValue{
+		Key:       e.Key,
+		Value:     rollout.ReleaseName(e.Value),
+		Version:   e.Version,
+		Time:      e.Time,
+		Protected: e.Protected,
+	}
+	if !e.Deleted {
+		d.Size = new(len(e.Value))
+	}
+
+	// Promoted is the rollout that has brought the present value. Later is the newest rollout
+	// that has tried to replace it.
+	d.Promoted, d.Later = rollout.Origin(f.rollouts.value, e.Key, e.Version)
+	if d.Later != nil && d.Later.State == api.RolloutRolledBack {
+		// d.Later is a copy without members. Only the original shows where the rollback has failed.
+		later := slices.IndexFunc(f.rollouts.value, func(r api.Rollout) bool { return r.ID == d.Later.ID })
+		d.ReturnFailed = rollout.ReturnFailed(f.rollouts.value[later])
+	}
+
+	for _, s := range f.deploys.value {
+		if api.DeployKey(s.Service) == e.Key {
+			d.Differs = problems.Differing(s)
+			d.NoHosts = problems.WithoutHosts(s)
+		}
+	}
+	return d
 }
 
 // checkStores records why the comparison of the stores is missing or incomplete.

@@ -261,16 +261,20 @@ func (o *tokenOptions) run(
 	inFile func(path string) (any, string, error),
 	inCluster func(*client.Client) (any, string, error),
 ) error {
-	path := o.cli.getenv("GOSSIP_TOKENS_FILE")
-	switch {
-	case o.file != nil && o.addr != "":
+	hasFileFlag := o.file != nil
+	hasAddrFlag := o.addr != ""
+	if hasFileFlag && hasAddrFlag {
 		return usagef("-tokens-file is a file on this host; use it without -rpc-addr")
-	case o.file != nil:
+	}
+
+	path := o.cli.getenv("GOSSIP_TOKENS_FILE")
+	if hasFileFlag {
 		path = cmp.Or(*o.file, path)
 		if path == "" { // an empty variable of a script must not change the cluster
 			return usagef("name the file with -tokens-file")
 		}
-	case path == "" || o.addr != "":
+	}
+	if path == "" || hasAddrFlag {
 		return o.request.run(ctx, fault, inCluster)
 	}
 

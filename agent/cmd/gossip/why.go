@@ -73,30 +73,7 @@ func (st style) whyText(node string, all bool, resp api.WhyResponse, now time.Ti
 	node = clean(node)
 	switch {
 	case resp.Known:
-		fmt.Fprintf(&b, "%s (%s) is %s", node, resp.Addr, resp.Status)
-		// A member is damped if it has failed and returned too often. It then gets the time until
-		// the damping ends, in place of the time in its status.
-		if !resp.Since.IsZero() && !resp.Damped {
-			fmt.Fprintf(&b, " for %s", shortDuration(now.Sub(resp.Since)))
-		}
-		if resp.Note != "" {
-			fmt.Fprintf(&b, ": %s", clean(resp.Note))
-		}
-		if resp.Damped {
-			fmt.Fprintf(&b, "; steady members are preferred for another %s", shortDuration(max(0, resp.Until.Sub(now))))
-		}
-		b.WriteString("\n")
-
-		if resp.Serf {
-			b.WriteString("It runs Serf.\n")
-		}
-		stale := ""
-		if resp.Status == api.StatusFailed {
-			stale = " (its last report)"
-		}
-		for _, s := range resp.Services {
-			fmt.Fprintf(&b, "Service %s%s\n", serviceState(s, now), stale)
-		}
+		writePresentState(&b, node, resp, now)
 	case len(resp.Entries) > 0:
 		fmt.Fprintf(&b, "%s is no longer a member.\n", node)
 	default:
@@ -119,6 +96,32 @@ func (st style) whyText(node string, all bool, resp api.WhyResponse, now time.Ti
 	}
 	b.WriteString(observersText(resp))
 	return b.String()
+}
+
+// writePresentState writes the status of a known member, and a line for each of its services.
+func writePresentState(b *strings.Builder, node string, resp api.WhyResponse, now time.Time) {
+	fmt.Fprintf(b, "%s (%s) is %s", node, resp.Addr, resp.Status)
+	if !resp.Since.IsZero() && !resp.Damped {
+		fmt.Fprintf(b, " for %s", shortDuration(now.Sub(resp.Since)))
+	}
+	if resp.Note != "" {
+		fmt.Fprintf(b, ": %s", clean(resp.Note))
+	}
+	if resp.Damped { // the member has failed and returned too often
+		fmt.Fprintf(b, "; steady members are preferred for another %s", shortDuration(max(0, resp.Until.Sub(now))))
+	}
+	b.WriteString("\n")
+
+	if resp.Serf {
+		b.WriteString("It runs Serf.\n")
+	}
+	stale := ""
+	if resp.Status == api.StatusFailed {
+		stale = " (its last report)"
+	}
+	for _, s := range resp.Services {
+		fmt.Fprintf(b, "Service %s%s\n", serviceState(s, now), stale)
+	}
 }
 
 func times(n int) string {
@@ -179,9 +182,8 @@ func (s *observedEvent) sameEvent(e api.WhyEntry) bool {
 	return e.Time.Sub(s.Time) <= sameMoment && !slices.Contains(s.by, e.By)
 }
 
-// whyRows returns a row for each event. Observations of the same event by several agents are one row.
-// With all, each row also names the agents that observed it.
-func whyRows(all bool, entries []api.WhyEntry) [][]string {
+// mergeObservations combines the entries in which several agents report the same event.
+func mergeObservations(entries []api.WhyEntry) []*observedEvent {
 	var events []*observedEvent
 	for _, e := range entries {
 		i := slices.IndexFunc(events, func(s *observedEvent) bool { return s.sameEvent(e) })
@@ -194,7 +196,12 @@ func whyRows(all bool, entries []api.WhyEntry) [][]string {
 		}
 		events = append(events, &observedEvent{e, []string{e.By}})
 	}
+	return events
+}
 
+// whyRows returns a row for each event. With all, each row also names the agents that observed it.
+func whyRows(all bool, entries []api.WhyEntry) [][]string {
+	events := mergeObservations(entries)
 	var rows [][]string
 	for i, s := range events {
 		gap := ""
