@@ -63,17 +63,7 @@ func (s *signedZone) answerDNSSECType(rep *reply, outcome zone.Outcome) bool {
 		}
 		rep.answer = []dns.RR{nsec}
 	case dns.TypeRRSIG:
-		// The signatures of one record set are enough, as for ANY (RFC 8482). Put any set of the name
-		// into the answer, or its NSEC record if it has none. Then replace the set by its signatures.
-		if result := lookup(s.zone, rep.req.wireName, dns.TypeANY); result.Outcome == zone.Success {
-			s.addAnswer(rep, result.Answer)
-		} else if nsec, err := s.nsecRecord(rep, outcome); err == nil {
-			rep.answer = []dns.RR{nsec}
-		}
-		sigs, err := s.signer.Sign(s.qc.now, s.zone.Origin(), rep.answer)
-		rep.answer = sigs
-		rep.additional = nil
-		if err != nil {
+		if err := s.answerRRSIG(rep, outcome); err != nil {
 			return false
 		}
 	default:
@@ -87,6 +77,23 @@ func (s *signedZone) answerDNSSECType(rep *reply, outcome zone.Outcome) bool {
 		rr.Header().Name = rep.req.question.Name
 	}
 	return len(rep.answer) > 0
+}
+
+// answerRRSIG answers a query for the signatures of a name. The signatures of one record set are
+// enough, as for ANY (RFC 8482).
+func (s *signedZone) answerRRSIG(rep *reply, outcome zone.Outcome) error {
+	// Put any set of the name into the answer, or its NSEC record if it has none.
+	if result := lookup(s.zone, rep.req.wireName, dns.TypeANY); result.Outcome == zone.Success {
+		s.addAnswer(rep, result.Answer)
+	} else if nsec, err := s.nsecRecord(rep, outcome); err == nil {
+		rep.answer = []dns.RR{nsec}
+	}
+
+	// Replace the set by its signatures.
+	sigs, err := s.signer.Sign(s.qc.now, s.zone.Origin(), rep.answer)
+	rep.answer = sigs
+	rep.additional = nil
+	return err
 }
 
 // isApex reports whether the question is for the zone's origin.
@@ -117,8 +124,7 @@ func (s *signedZone) sign(rep *reply, outcome zone.Outcome) {
 // members with all addresses.
 const maxSignedAdditional = 16
 
-// signAnswer adds signatures to the answer section, and after each record set of the additional
-// section. It cuts that section after maxSignedAdditional sets, or where a signature does not fit.
+// signAnswer adds signatures to the answer section and to the additional section.
 func (s *signedZone) signAnswer(rep *reply) error {
 	if rep.req.question.Qtype == dns.TypeRRSIG {
 		return nil // the answer consists of signatures
@@ -129,10 +135,16 @@ func (s *signedZone) signAnswer(rep *reply) error {
 		return err
 	}
 	rep.answer = append(rep.answer, sigs...)
+	return s.signAdditional(rep)
+}
 
-	// Additional records may be left out if their signature does not fit: RFC 4035 section 3.1.1.
+// signAdditional inserts signatures after each record set of the additional section. It cuts the
+// section off after maxSignedAdditional sets, or at the first set whose signature does not fit, as
+// RFC 4035 section 3.1.1 allows.
+func (s *signedZone) signAdditional(rep *reply) error {
 	start := 0
 	for sets := 0; start < len(rep.additional); sets++ {
+		// The next set is rep.additional[start:end].
 		end := start + 1
 		for end < len(rep.additional) && sameSet(rep.additional[start], rep.additional[end]) {
 			end++

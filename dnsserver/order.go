@@ -39,24 +39,28 @@ func (p *picker) pick(set *zone.RRset, n, want int) []int32 {
 			swapRandom(places, i, int(rank.Bands[i]))
 		}
 	default:
-		// Shuffle the records of each SRV priority separately. If the answer takes only some records
-		// of a priority, choose them by weight.
-		for start := 0; start < n; {
-			end := priorityEnd(set, start)
-			wanted := min(want, end) - start // how many records of this priority the answer should have
-			hasWeights := set.Type == zone.TypeSRV || set.Weights != nil
-			if wanted < end-start && hasWeights {
-				p.drawKeys(set, start, end)
-				p.sample(places[start:end], start, wanted)
-			} else {
-				for i := start; i < min(n, end); i++ { // partial Fisher-Yates shuffle
-					swapRandom(places, i, end)
-				}
-			}
-			start = end
-		}
+		p.shuffleByPriority(set, places, n, want)
 	}
 	return places[:n]
+}
+
+// shuffleByPriority puts randomly chosen records into the first n places, one SRV priority after the
+// other. A set of another type counts as one priority. maxAnswers is the limit for the records of an
+// answer. If that limit excludes some records of a priority, their weights decide which ones.
+func (p *picker) shuffleByPriority(set *zone.RRset, places []int32, n, maxAnswers int) {
+	hasWeights := set.Type == zone.TypeSRV || set.Weights != nil
+	for start := 0; start < n; {
+		end := priorityEnd(set, start)
+		if hasWeights && end > maxAnswers {
+			p.drawKeys(set, start, end)
+			p.sample(places[start:end], start, maxAnswers-start)
+		} else {
+			for i := start; i < min(n, end); i++ { // partial Fisher-Yates shuffle
+				swapRandom(places, i, end)
+			}
+		}
+		start = end
+	}
 }
 
 // swapRandom moves a random element of places[i:end] to i.

@@ -244,25 +244,25 @@ func (r *responder) addResult(result zone.Result, rep *reply) {
 			rep.addEDE(dns.ExtendedErrorCodeStaleAnswer, r.cause(staleText))
 		}
 		r.addAnswer(rep, result.Answer)
-		return
 	case zone.NXDomain:
 		rep.rcode = dns.RcodeNameError
+		rep.addSOA(result.Zone)
 	case zone.Unready:
 		rep.authoritative = false
 		rep.fail(dns.RcodeServerFailure, dns.ExtendedErrorCodeNotReady, r.settings.NotReady)
-		return
 	case zone.Unsure:
 		rep.authoritative = false
 		rep.fail(dns.RcodeServerFailure, dns.ExtendedErrorCodeNotReady, r.cause(uncertainText))
-		return
 	case zone.Dynamic:
 		// The name "status" has TXT records, which the server provides for each query.
 		if t := rep.req.question.Qtype; r.settings.Status != nil && (t == dns.TypeTXT || t == dns.TypeANY) {
 			r.addStatus(rep)
-			return
+		} else {
+			rep.addSOA(result.Zone)
 		}
+	default:
+		rep.addSOA(result.Zone)
 	}
-	rep.addSOA(result.Zone)
 }
 
 // staleText explains answers with stale records. The cause may be an isolated agent, or a DNS

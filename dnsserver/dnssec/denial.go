@@ -50,25 +50,7 @@ func CoveringNSEC(name string, ttl uint32) (*dns.NSEC, error) {
 		label[size-1] += 'a' - 'A' // CanonicalName leaves escaped letters, such as \065
 	}
 
-	// The owner sorts just before the name, and the next name just after it. For the label "web", they
-	// are "wea\255" (the last octet lowered, then the greatest octet) and "web\000".
-	before := slices.Clone(label)
-	before[size-1]--
-	if before[size-1] == 'Z' { // upper case sorts as lower case
-		before[size-1] = '@'
-	}
-
-	owner := slices.Concat([]byte{byte(size + 1)}, before, []byte{0xff}, parent)
-	next := slices.Concat([]byte{byte(size + 1)}, label, []byte{0}, parent)
-	if size == maxLabel {
-		// The label cannot grow. The owner is a name below the lowered label, and sorts after all host
-		// names there. The next name has the last octet raised by one.
-		owner = slices.Concat([]byte{1, 0xff, maxLabel}, before, parent)
-		after := slices.Clone(label)
-		after[size-1] = nextOctet(after[size-1])
-		next = slices.Concat([]byte{maxLabel}, after, parent)
-	}
-
+	owner, next := namesAround(label, parent)
 	ownerText, _, err := dns.UnpackDomainName(owner, 0)
 	if err != nil {
 		return nil, fmt.Errorf("cannot deny %s: %w", name, err)
@@ -82,6 +64,32 @@ func CoveringNSEC(name string, ttl uint32) (*dns.NSEC, error) {
 		NextDomain: nextText,
 		TypeBitMap: []uint16{dns.TypeRRSIG, dns.TypeNSEC},
 	}, nil
+}
+
+// namesAround returns two names that sort just before and just after the name label.parent. label is
+// in lower case, and has no length octet. parent and the results are in wire format.
+func namesAround(label, parent []byte) (before, after []byte) {
+	size := len(label)
+	decremented := slices.Clone(label)
+	decremented[size-1]--
+	if decremented[size-1] == 'Z' { // it would sort as 'z', so skip the capitals
+		decremented[size-1] = '@'
+	}
+
+	// Normally both labels grow by one octet: "web" lies between "wea\255" and "web\000".
+	if size < maxLabel {
+		before = slices.Concat([]byte{byte(size + 1)}, decremented, []byte{0xff}, parent)
+		after = slices.Concat([]byte{byte(size + 1)}, label, []byte{0}, parent)
+		return before, after
+	}
+
+	// A label of the maximum length cannot grow: "...web" lies between the name \255 below "...wea",
+	// which sorts after all host names there, and "...wec".
+	incremented := slices.Clone(label)
+	incremented[size-1] = nextOctet(label[size-1])
+	before = slices.Concat([]byte{1, 0xff, maxLabel}, decremented, parent)
+	after = slices.Concat([]byte{maxLabel}, incremented, parent)
+	return before, after
 }
 
 // Lengths in wire format, in octets.

@@ -256,20 +256,11 @@ func (n *Notifier) notifyZone(ctx context.Context, secondary Secondary, zoneInde
 		z := main.All()[zoneIndex]
 		serial = z.Serial()
 
-		// A secondary that has a later serial would ignore the notification. So ask for its serial
-		// first, and if necessary let Advance raise the serial of the zone above it.
 		began := time.Now()
-		var secondarySerial uint32
-		var known bool
-		secondarySerial, known, err = n.querySerial(ctx, secondary, z.Origin(), timeout)
-		if err == nil && known && zone.Newer(secondarySerial, serial) {
-			n.cfg.Advance(z.Origin(), secondarySerial)
-			err = fmt.Errorf("it has the later serial %d", secondarySerial)
-			continue // retry with the advanced version
-		}
-
-		if err == nil {
-			err = n.notify(ctx, secondary, z, timeout)
+		var advanced bool
+		advanced, err = n.tryNotify(ctx, secondary, z, timeout)
+		if advanced {
+			continue // retry at once with the raised serial
 		}
 		if err == nil || ctx.Err() != nil {
 			return serial, err
@@ -284,6 +275,23 @@ func (n *Notifier) notifyZone(ctx context.Context, secondary Secondary, zoneInde
 		timeout *= 2
 	}
 	return serial, fmt.Errorf("%d attempts: %w", tries, err)
+}
+
+// tryNotify makes one attempt to notify a secondary of z. A secondary with a later serial would
+// ignore the notification, so it asks for that serial first. If it is later, tryNotify only lets
+// Advance raise the serial of the zone, and returns advanced together with an error.
+func (n *Notifier) tryNotify(
+	ctx context.Context, secondary Secondary, z *zone.Zone, timeout time.Duration,
+) (advanced bool, err error) {
+	secondarySerial, known, err := n.querySerial(ctx, secondary, z.Origin(), timeout)
+	if err != nil {
+		return false, err
+	}
+	if known && zone.Newer(secondarySerial, z.Serial()) {
+		n.cfg.Advance(z.Origin(), secondarySerial)
+		return true, fmt.Errorf("it has the later serial %d", secondarySerial)
+	}
+	return false, n.notify(ctx, secondary, z, timeout)
 }
 
 // querySerial returns the serial that a secondary has. It reports false if the secondary does not

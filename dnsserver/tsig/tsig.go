@@ -132,21 +132,28 @@ func (x *Exchange) Verify(packet []byte, now time.Time) ([]byte, error) {
 		return nil, err
 	}
 
-	if rec == nil {
-		// The first message must be signed, and at most maxUnsigned in a row may be unsigned.
-		if !x.afterFirst || x.unsignedCount == maxUnsigned {
-			return nil, ErrUnsigned
-		}
-		// The next signature has to cover this message, too.
-		if x.unsignedMAC == nil {
-			x.unsignedMAC = x.key.mac()
-			writePriorMAC(x.unsignedMAC, x.priorMAC)
-		}
-		x.unsignedMAC.Write(packet)
-		x.unsignedCount++
-		return packet, nil
+	if rec != nil {
+		return x.verifySigned(rec, now)
 	}
 
+	// The first message must be signed, and at most maxUnsigned in a row may be unsigned.
+	if !x.afterFirst || x.unsignedCount == maxUnsigned {
+		return nil, ErrUnsigned
+	}
+
+	// The next signature has to cover this message, too.
+	if x.unsignedMAC == nil {
+		x.unsignedMAC = x.key.mac()
+		writePriorMAC(x.unsignedMAC, x.priorMAC)
+	}
+	x.unsignedMAC.Write(packet)
+	x.unsignedCount++
+	return packet, nil
+}
+
+// verifySigned verifies a message of an answer by its TSIG record, and returns the message without
+// that record.
+func (x *Exchange) verifySigned(rec *record, now time.Time) ([]byte, error) {
 	if !bytes.Equal(rec.name, x.key.wire) || !bytes.Equal(rec.algorithm, x.key.algorithm.wire) {
 		return nil, &Error{
 			Code: BadKey,
@@ -173,7 +180,7 @@ func (x *Exchange) Verify(packet []byte, now time.Time) ([]byte, error) {
 
 	// An error code from the server takes precedence over the result of the check here: if the
 	// clocks differ, the check may fail for the same reason.
-	err = x.key.check(rec, mac.Sum(nil), now)
+	err := x.key.check(rec, mac.Sum(nil), now)
 	if rec.code != 0 {
 		return nil, rec.refusal()
 	}

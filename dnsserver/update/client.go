@@ -155,6 +155,12 @@ func (c *conn) readAll(zone, base, marker string) (content, error) {
 	}
 
 	// A marker may arrive after the records of its name, so the names are divided at the end.
+	return divideByMarker(all, marked), nil
+}
+
+// divideByMarker divides the names in all into those that this cluster has marked, with their
+// records, and the unmarked ones. It deletes the marked names from all.
+func divideByMarker(all map[string][]record.Record, marked map[string]struct{}) content {
 	found := content{marked: map[string][]record.Record{}, unmarked: map[string]struct{}{}}
 	for owner := range marked {
 		found.marked[owner] = all[owner]
@@ -163,7 +169,7 @@ func (c *conn) readAll(zone, base, marker string) (content, error) {
 	for owner := range all {
 		found.unmarked[owner] = struct{}{}
 	}
-	return found, nil
+	return found
 }
 
 // parseMarker reports whether the record at owner is a marker: a TXT record at _gossip.NAME. marks is

@@ -204,33 +204,42 @@ func (r *reconciler) plan(hold bool) (changes []change, held int) {
 			continue // the primary has refused the name; wait until its records change, or for a retry
 		}
 
-		// A marker record says that this cluster owns the name. It comes with the first record, and
-		// goes with the last.
-		c := change{name: owner, createMarker: !n.marked}
+		c := change{name: owner}
 		c.removed, c.added = n.diff()
-		unwanted := len(c.removed)
+		heldForName := 0
 		if hold {
-			// Remove only records that are added again with another TTL.
-			replaced := c.removed[:0]
-			for _, old := range c.removed {
-				if sameData(old, c.added) {
-					replaced = append(replaced, old)
-				}
-			}
-			c.removed = replaced
-			held += unwanted - len(c.removed)
+			heldForName = holdRemovals(&c)
 		}
-		nothingHeld := len(c.removed) == unwanted
-		c.removeMarker = n.wanted == 0 && nothingHeld
+		held += heldForName
+
+		// A marker record says that this cluster owns the name. It is added with the name's first
+		// record, and removed with its last.
+		c.createMarker = !n.marked
+		c.removeMarker = n.wanted == 0 && heldForName == 0
 
 		switch {
 		case len(c.removed) > 0 || len(c.added) > 0 || c.removeMarker:
 			changes = append(changes, c)
-		case nothingHeld:
+		case heldForName == 0:
 			delete(r.dirty, owner) // up to date
 		}
 	}
 	return changes, held
+}
+
+// holdRemovals takes the removals out of a change, and returns how many it took. A removal stays if
+// the change adds the same record again with another TTL.
+func holdRemovals(c *change) (held int) {
+	replaced := c.removed[:0]
+	for _, old := range c.removed {
+		if sameData(old, c.added) {
+			replaced = append(replaced, old)
+		} else {
+			held++
+		}
+	}
+	c.removed = replaced
+	return held
 }
 
 // done updates what is known about the primary's records, after it has accepted these changes.

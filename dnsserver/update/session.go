@@ -56,8 +56,8 @@ func (s *session) step(ctx context.Context) error {
 	}
 
 	reason := s.holdReason()
-	holdRemovals := reason != ""
-	changes, held := s.rec.plan(holdRemovals)
+	hold := reason != ""
+	changes, held := s.rec.plan(hold)
 	s.held = held
 	s.logHeld(reason)
 

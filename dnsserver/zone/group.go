@@ -217,8 +217,21 @@ func srvSet(policy *policy, sel selection, entries iter.Seq[*entry]) *RRset {
 	}
 
 	set.SRV = make([]SRV, 0, selected)
-	built := 0                   // records, including duplicates
-	shared := map[string]*Host{} // by name
+	hasDuplicates := addSRVRecords(set, sel, entries, maxWeight)
+
+	// The next version of the zone can add or remove the records of single members, unless members
+	// affect each other: by a duplicate, by a weight so large that it rescales all, or by being stale.
+	fixedScale := maxWeight <= 0xffff/srvWeightScale
+	set.patchable = !hasDuplicates && fixedScale && !set.Stale
+	return set
+}
+
+// addSRVRecords fills an empty set with a record for each selected instance that has a port and a
+// host name, sorted by priority. maxWeight is the largest weight of the instances. It leaves out
+// duplicates, and reports whether there were any.
+func addSRVRecords(set *RRset, sel selection, entries iter.Seq[*entry], maxWeight uint32) (hasDuplicates bool) {
+	built := 0 // records, including duplicates
+	hostByName := map[string]*Host{}
 	seen := map[SRV]struct{}{}
 	for p := range entries {
 		for _, inst := range p.instances {
@@ -237,10 +250,10 @@ func srvSet(policy *policy, sel selection, entries iter.Seq[*entry]) *RRset {
 			// If the instance has its own address or host name, other members may publish the same.
 			// Use one Host for each name, and skip records that differ only in their member.
 			if inst.host != p.host {
-				if h := shared[inst.host.Name]; h != nil {
+				if h := hostByName[inst.host.Name]; h != nil {
 					rr.Target = h
 				}
-				shared[inst.host.Name] = rr.Target
+				hostByName[inst.host.Name] = rr.Target
 				withoutMember := rr
 				withoutMember.member = ""
 				if _, dup := seen[withoutMember]; dup {
@@ -254,13 +267,7 @@ func srvSet(policy *policy, sel selection, entries iter.Seq[*entry]) *RRset {
 
 	slices.SortStableFunc(set.SRV, func(a, b SRV) int { return cmp.Compare(a.Priority, b.Priority) })
 	set.SRV = slices.Compact(set.SRV)
-
-	// The next version of the zone can add or remove the records of single members, unless members
-	// affect each other: by a duplicate, by a weight so large that it rescales all, or by being stale.
-	noDuplicates := len(set.SRV) == built
-	fixedScale := maxWeight <= 0xffff/srvWeightScale
-	set.patchable = noDuplicates && fixedScale && !set.Stale
-	return set
+	return len(set.SRV) < built
 }
 
 func (h *Host) addrs(t Type) []netip.Addr {

@@ -84,11 +84,15 @@ func (n *node) target(cfg *settings, s *Service, old *node) *Host {
 		return nil
 	}
 
-	// Reuse an equal host of this node or of its previous version: hosts are compared by pointer
-	// to find out what has changed.
-	h := n.newTarget(name, addr, s.Resolved)
+	return n.addTarget(n.newTarget(name, addr, s.Resolved), old)
+}
+
+// addTarget makes sure that n.targets has a host equal to h, and returns that host. It prefers one
+// that this node or its previous version old already has, because changes are found by comparing
+// pointers.
+func (n *node) addTarget(h *Host, old *node) *Host {
 	same := func(p *entry) bool {
-		return p.host.Name == name && p.host.A.Stale == n.stale &&
+		return p.host.Name == h.Name && p.host.A.Stale == n.stale &&
 			slices.Equal(p.host.addrs(TypeA), h.addrs(TypeA)) &&
 			slices.Equal(p.host.addrs(TypeAAAA), h.addrs(TypeAAAA))
 	}

@@ -71,38 +71,8 @@ func newNode(cfg *settings, m *Member, label string, old *node) *node {
 		txt:        &RRset{Type: TypeTXT, TTL: ttl},
 	}
 
-	// The addresses, and the host names that point to them.
-	a, aaaa := normalAddrs(m)
-	sameLabelAndTTL := old.host != nil && old.label == label && old.stale == n.stale
-	if sameLabelAndTTL && old.host.hasAddrs(a, aaaa) {
-		n.host = old.host
-		n.nsHost = old.nsHost
-	} else {
-		n.host = &Host{
-			A:    &RRset{Type: TypeA, TTL: ttl, Stale: n.stale, Addrs: a},
-			AAAA: &RRset{Type: TypeAAAA, TTL: ttl, Stale: n.stale, Addrs: aaaa},
-		}
-		if label != "" {
-			n.host.escaped = label
-			n.host.Name = hostName(label) + "." + nodeLabel + "." + cfg.origin.text
-			if l := nsPrefix + label; len(l) <= maxLabel {
-				n.nsHost = &Host{Name: l + "." + cfg.origin.text, A: n.host.A, AAAA: n.host.AAAA}
-			}
-		}
-	}
-
-	// The tags. A member that is down has no TXT records, but the names of its tags still exist.
-	sameStatus := old.down == n.down && old.stale == n.stale
-	if old.txt != nil && sameStatus && maps.Equal(old.tags, m.Tags) {
-		n.txt = old.txt
-		n.tagLabels = old.tagLabels
-	} else {
-		if !m.Down {
-			n.txt.TXT = tagTexts(m.Tags)
-		}
-		n.txt.Stale = n.stale
-		n.tagLabels = labelTags(m.Tags)
-	}
+	n.setHosts(cfg, m, ttl, old)
+	n.setTags(old)
 
 	// Names such as VALUE.KEY.tag list members, not services. There the member counts as one instance.
 	itself := instance{host: n.host}
@@ -114,6 +84,49 @@ func newNode(cfg *settings, m *Member, label string, old *node) *node {
 	n.offers = n.newOffers(cfg, m.Services, old)
 	n.namesAreLabels = !slices.ContainsFunc(m.Services, func(s Service) bool { return !isLabel(s.Name) })
 	return n
+}
+
+// setHosts sets the member's addresses under its two names: NODE.node in n.host, and ns-NODE in
+// n.nsHost. If they have not changed, it takes them from old, the previous version of the node.
+func (n *node) setHosts(cfg *settings, m *Member, ttl uint32, old *node) {
+	a, aaaa := normalAddrs(m)
+	sameLabelAndTTL := old.host != nil && old.label == n.label && old.stale == n.stale
+	if sameLabelAndTTL && old.host.hasAddrs(a, aaaa) {
+		n.host = old.host
+		n.nsHost = old.nsHost
+		return
+	}
+
+	n.host = &Host{
+		A:    &RRset{Type: TypeA, TTL: ttl, Stale: n.stale, Addrs: a},
+		AAAA: &RRset{Type: TypeAAAA, TTL: ttl, Stale: n.stale, Addrs: aaaa},
+	}
+	if n.label == "" {
+		return // the member has no name in the zone
+	}
+	n.host.escaped = n.label
+	n.host.Name = hostName(n.label) + "." + nodeLabel + "." + cfg.origin.text
+	if l := nsPrefix + n.label; len(l) <= maxLabel {
+		n.nsHost = &Host{Name: l + "." + cfg.origin.text, A: n.host.A, AAAA: n.host.AAAA}
+	}
+}
+
+// setTags sets the TXT records and the DNS labels for the member's tags. If they have not changed, it
+// takes them from old, the previous version of the node.
+func (n *node) setTags(old *node) {
+	sameStatus := old.down == n.down && old.stale == n.stale
+	if old.txt != nil && sameStatus && maps.Equal(old.tags, n.tags) {
+		n.txt = old.txt
+		n.tagLabels = old.tagLabels
+		return
+	}
+
+	// A member that is down has no TXT records, but the names of its tags still exist.
+	if !n.down {
+		n.txt.TXT = tagTexts(n.tags)
+	}
+	n.txt.Stale = n.stale
+	n.tagLabels = labelTags(n.tags)
 }
 
 // hasAddrs reports whether the host has exactly these IPv4 and IPv6 addresses, in this order.

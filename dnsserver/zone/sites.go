@@ -160,10 +160,9 @@ func (z *Zone) site(rel []byte) (site *Zone, rest []byte, found bool) {
 	return z, rel, false
 }
 
-// routeQuery applies failover to a name of the form SERVICE.query. It returns the zone of the site
-// that serves the service, and the key of SERVICE.service to look up there. site is the zone that the
-// name asks for. If that is another site than z, it is kept, and the failover route does not apply.
-// For all other names, site and rel are returned unchanged.
+// routeQuery applies failover to a name of the form SERVICE.query. site is the zone that the name asks
+// for, and rel is the name's key there. It returns the zone of the site that serves the service, and
+// the key of SERVICE.service to look up there. For other names, it returns site and rel unchanged.
 func (z *Zone) routeQuery(site *Zone, rel []byte) (*Zone, []byte) {
 	label, name := cutLabel(rel)
 	if !z.knowsSites() || string(label) != queryLabel {
@@ -180,18 +179,26 @@ func (z *Zone) routeQuery(site *Zone, rel []byte) (*Zone, []byte) {
 		return site, rel
 	}
 
+	// A name that asks for another site gets that site, without failover.
+	if site == z {
+		site = z.servingSite(service)
+	}
+	return site, slices.Concat(serviceKey, name)
+}
+
+// servingSite returns the zone of the site to which the failover route of a service leads.
+func (z *Zone) servingSite(service []byte) *Zone {
 	route, routed := z.sites.Routes[string(service)]
 	if !routed {
 		route = z.sites.Others
 	}
-	if site == z {
-		if route.Unsure {
-			site = z.WithTrust(Doubtful) // answer from this site, but deny nothing
-		} else if other := z.sites.Zones[route.Site]; other != nil {
-			site = other
-		}
+	if route.Unsure {
+		return z.WithTrust(Doubtful) // answer from this site, but deny nothing
 	}
-	return site, slices.Concat(serviceKey, name)
+	if other := z.sites.Zones[route.Site]; other != nil {
+		return other
+	}
+	return z
 }
 
 // lookupSite answers for the names NAME.SITE and SERVICE.query. rel is the key relative to the main

@@ -51,24 +51,23 @@ func (z *Zone) lookupTags(base, rest []byte, t Type) (Outcome, *RRset) {
 	}
 
 	match := intersection(groups)
-	if keyWithoutValue != nil {
-		withKey := match[:0]
-		for _, p := range match {
-			n, _ := z.members.get([]byte(p.member))
-			if n.hasKey(string(keyWithoutValue)) {
-				withKey = append(withKey, p)
-			}
-		}
-		match = withKey
-	}
-	switch {
-	case len(match) == 0:
+	if len(match) == 0 {
 		return NXDomain, nil
-	case keyWithoutValue != nil:
-		return NoData, nil
+	}
+	if keyWithoutValue == nil {
+		return z.answerFromMembers(match, policy, t)
 	}
 
-	// Answer from a temporary group of the matching members.
+	for _, p := range match {
+		if n, _ := z.members.get([]byte(p.member)); n.hasKey(string(keyWithoutValue)) {
+			return NoData, nil
+		}
+	}
+	return NXDomain, nil
+}
+
+// answerFromMembers answers for a service from a temporary group of the members in match.
+func (z *Zone) answerFromMembers(match []*entry, policy *policy, t Type) (Outcome, *RRset) {
 	members := make(groupChanges, 0, len(match))
 	for _, p := range match {
 		members.set(p.member, p)

@@ -145,25 +145,29 @@ func (t tree[V]) with(changes []item[V]) (next tree[V], changed bool) {
 		if len(rest) > 0 {
 			n = findItem(changes, []byte(rest[0][0].key))
 		}
-		leaf = mergeLeaf(leaf, changes[:n])
+		leaves = appendLeaf(leaves, mergeLeaf(leaf, changes[:n]))
 		changes = changes[n:]
-
-		// A leaf that is too large is split into parts of equal size. An empty one is dropped.
-		split := len(leaf) > maxLeaf
-		for parts := (len(leaf) + maxLeaf - 1) / maxLeaf; parts > 0; parts-- {
-			size := (len(leaf) + parts - 1) / parts
-			part := leaf[:size:size]
-			// Give each part its own array. With a shared one, a part that stays in use would keep the
-			// outdated items of the other parts in memory.
-			if split {
-				part = slices.Clone(part)
-			}
-			leaves = append(leaves, part)
-			leaf = leaf[size:]
-		}
 	}
 	next.leaves = append(leaves, rest...)
 	return next, true
+}
+
+// appendLeaf appends a leaf to leaves. It splits a leaf that is too large into parts of equal size,
+// and drops an empty one.
+func appendLeaf[V comparable](leaves [][]item[V], leaf []item[V]) [][]item[V] {
+	split := len(leaf) > maxLeaf
+	for parts := (len(leaf) + maxLeaf - 1) / maxLeaf; parts > 0; parts-- {
+		size := (len(leaf) + parts - 1) / parts
+		part := leaf[:size:size]
+		// Give each part its own array. With a shared one, a part that stays in use would keep the
+		// outdated items of the other parts in memory.
+		if split {
+			part = slices.Clone(part)
+		}
+		leaves = append(leaves, part)
+		leaf = leaf[size:]
+	}
+	return leaves
 }
 
 // mergeLeaf returns a leaf with the changes, of any size.

@@ -458,31 +458,7 @@ func (u *update) setGroup(key string, shape shape, g *group) {
 // finishReverse returns the reverse zones after the update. A zone gets a new generation only if its
 // PTR records, its name servers (hosts) or its primary have changed.
 func (u *update) finishReverse(hosts []*Host, primary *Host) []*Zone {
-	// Rebuild the group of members behind each PTR name that has changes.
-	names := make([]map[string]Name, len(u.zone.reverse)) // changed names by zone
-	for p, changes := range u.pointers {
-		// If a zone covers a single address, the PTR name is its origin, with the key "". That group
-		// is in the field ptr. All other groups are among the zone's names.
-		before := u.zone.reverse[p.zone].ptr
-		if n, ok := u.zone.reverse[p.zone].names.get([]byte(p.key)); ok && p.key != "" {
-			before = n.source.(*group)
-		}
-
-		g := &group{policy: &u.cfg.nodePolicy}
-		if changed := g.edit(before, changes.final()); !changed {
-			continue
-		}
-		g.active = upTo(rankExcluded) // members that are leaving keep their PTR records
-		if names[p.zone] == nil {
-			names[p.zone] = map[string]Name{}
-		}
-		names[p.zone][p.key] = Name{} // deletes the name
-		if g.entries.len() > 0 {
-			names[p.zone][p.key] = Name{shapePointers, g}
-		}
-	}
-
-	// Make a new generation of each zone that has changed.
+	names := u.changedPointers()
 	reverse := slices.Clone(u.zone.reverse)
 	for i, old := range reverse {
 		sameServers := slices.Equal(old.ns.NS, hosts) && old.soa.SOA.Primary == primary.Name
@@ -493,7 +469,8 @@ func (u *update) finishReverse(hosts []*Host, primary *Host) []*Zone {
 		next := *old
 		next.serial = nextSerial(old.serial)
 		if own, ok := names[i][""]; ok {
-			// The group at the origin is stored by setApex.
+			// A zone for a single address has its PTR records at its origin, whose key is "". setApex
+			// builds that name, and takes the records from next.ptr.
 			next.ptr, _ = own.source.(*group)
 			delete(names[i], "")
 		}
@@ -502,4 +479,36 @@ func (u *update) finishReverse(hosts []*Host, primary *Host) []*Zone {
 		reverse[i] = &next
 	}
 	return reverse
+}
+
+// changedPointers rebuilds the group of members behind each PTR name that has changes. For each
+// reverse zone, it returns the changed names by their key. A zero Name means that the name is deleted.
+func (u *update) changedPointers() []map[string]Name {
+	byZone := make([]map[string]Name, len(u.zone.reverse))
+	for p, changes := range u.pointers {
+		before := u.zone.reverse[p.zone].pointerGroup(p.key)
+		g := &group{policy: &u.cfg.nodePolicy}
+		if changed := g.edit(before, changes.final()); !changed {
+			continue
+		}
+		g.active = upTo(rankExcluded) // members that are leaving keep their PTR records
+
+		var name Name
+		if g.entries.len() > 0 {
+			name = Name{shapePointers, g}
+		}
+		if byZone[p.zone] == nil {
+			byZone[p.zone] = map[string]Name{}
+		}
+		byZone[p.zone][p.key] = name
+	}
+	return byZone
+}
+
+// pointerGroup returns the members behind the PTR name with the key k in a reverse zone, or nil.
+func (z *Zone) pointerGroup(k string) *group {
+	if n, ok := z.names.get([]byte(k)); ok && k != "" {
+		return n.source.(*group)
+	}
+	return z.ptr // set only in a zone for a single address, whose PTR name is its origin
 }

@@ -141,7 +141,8 @@ func (r *Responder) Respond(out, packet []byte, z *zone.Zone, opts Options) ([]b
 			return nil, Result{}
 		}
 
-		// A client with a small EDNS size counts as a resolver, and gets a limited number of records.
+		// Resolvers accept only ResolverRecords records of a set. A client counts as a resolver if its
+		// EDNS size, q.size, is at most ResolverSize.
 		tooManyForResolver := set.count > r.cfg.ResolverRecords && m.answers >= r.cfg.ResolverRecords
 		if tooManyForResolver && q.size <= r.cfg.ResolverSize {
 			return nil, Result{} // the slow path selects the records that a resolver gets

@@ -107,7 +107,6 @@ func appendAddrs(b []byte, s *zone.RRset) []byte {
 func (p *wireSet) addSRV(s *zone.RRset) bool {
 	targets := make(map[*zone.Host][]byte, p.count) // in wire format
 	p.ends = make([]uint32, 0, p.count)
-	p.priorityEnds = make([]uint16, p.count)
 	p.targets = make([]targetAddrs, 0, p.count)
 
 	for i := range s.SRV {
@@ -141,7 +140,13 @@ func (p *wireSet) addSRV(s *zone.RRset) bool {
 		p.targets = append(p.targets, addrs)
 	}
 
-	// Going backwards, note for each record where the records of its priority end.
+	p.setPriorityEnds(s)
+	return true
+}
+
+// setPriorityEnds notes for each SRV record the index at which the records of its priority end.
+func (p *wireSet) setPriorityEnds(s *zone.RRset) {
+	p.priorityEnds = make([]uint16, p.count)
 	end := p.count
 	for i := p.count - 1; i >= 0; i-- {
 		if i+1 < p.count && s.SRV[i].Priority != s.SRV[i+1].Priority {
@@ -149,7 +154,6 @@ func (p *wireSet) addSRV(s *zone.RRset) bool {
 		}
 		p.priorityEnds[i] = uint16(end)
 	}
-	return true
 }
 
 func (p *wireSet) addTXT(s *zone.RRset) bool {

@@ -71,31 +71,12 @@ func (p *Planner) Step(now time.Time, sample Sample) (filters []Filter, changed 
 	if p.filters == nil {
 		p.filters = map[netip.Prefix]*filter{}
 	}
-	rate := func(n int) float64 { return float64(n) / sample.Interval.Seconds() }
-
-	// Extend the filters whose flood goes on, and remove those that have expired. A filter lets
-	// f.pass of PassAll packets through, so the rate that arrives follows from the rate that passes.
-	for network, f := range p.filters {
-		passing := rate(sample.OverLimit[network])
-		limit := float64(minFloodRate)
-		if f.allowed > 0 { // the filter holds a client without a rate limit to its fair share
-			passing = rate(sample.Unlimited[network])
-			limit = f.allowed
-		}
-		arriving := passing * PassAll / float64(f.pass) // including what the filter drops
-		switch {
-		case arriving >= limit:
-			f.until = now.Add(filterTime)
-		case now.After(f.until):
-			delete(p.filters, network)
-			changed = true
-		}
-	}
+	changed = p.expireFilters(now, sample)
 
 	// New filters are needed only while the kernel drops packets.
 	if sample.Lost > 0 {
 		for network, n := range sample.OverLimit {
-			if p.filters[network] == nil && rate(n) >= minFloodRate && len(p.filters) < maxNetworks {
+			if p.filters[network] == nil && sample.rate(n) >= minFloodRate && len(p.filters) < maxNetworks {
 				p.filters[network] = &filter{pass: PassFlood, until: now.Add(filterTime)}
 				changed = true
 			}
@@ -110,6 +91,33 @@ func (p *Planner) Step(now time.Time, sample Sample) (filters []Filter, changed 
 	}
 	sort.Slice(filters, func(i, j int) bool { return filters[i].Network.Addr().Less(filters[j].Network.Addr()) })
 	return filters, changed
+}
+
+// rate converts a number of packets in the sample to packets per second.
+func (s Sample) rate(packets int) float64 { return float64(packets) / s.Interval.Seconds() }
+
+// expireFilters extends the filters whose flood goes on, and removes those whose time is over. It
+// reports whether it has removed any.
+func (p *Planner) expireFilters(now time.Time, sample Sample) (removed bool) {
+	for network, f := range p.filters {
+		passing := sample.rate(sample.OverLimit[network])
+		limit := float64(minFloodRate)
+		if f.allowed > 0 { // the filter holds a client without a rate limit to its fair share
+			passing = sample.rate(sample.Unlimited[network])
+			limit = f.allowed
+		}
+
+		// The sample counts only what the filter lets through, which is f.pass of PassAll packets.
+		arriving := passing * PassAll / float64(f.pass)
+		switch {
+		case arriving >= limit:
+			f.until = now.Add(filterTime)
+		case now.After(f.until):
+			delete(p.filters, network)
+			removed = true
+		}
+	}
+	return removed
 }
 
 // shareCapacity gives clients without a rate limit equal shares of the capacity (max-min fairness).

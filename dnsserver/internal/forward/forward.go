@@ -167,24 +167,27 @@ func (f *Forwarder) resolve(ctx context.Context, q Question, via []byte) *dns.Ms
 	results := make(chan result, len(f.recursors))
 	var waiting []int         // recursors that were asked and have not answered, in order
 	var slow <-chan time.Time // fires when the last recursor asked counts as slow
-	next := 0
-	askNext := true
-	for next < len(f.recursors) || len(waiting) > 0 {
-		if askNext && next < len(f.recursors) {
-			index := next
-			asking.Go(func() {
-				m, err := ask(ctx, f.recursors[index], q, via)
-				results <- result{index, m, err}
-			})
-			waiting = append(waiting, index)
-			slow = time.After(f.fallbackDelayOf(index))
-			next++
-			askNext = false
+	asked := 0
+	askNext := func() {
+		if asked == len(f.recursors) {
+			slow = nil
+			return
 		}
+		index := asked
+		asking.Go(func() {
+			m, err := ask(ctx, f.recursors[index], q, via)
+			results <- result{index, m, err}
+		})
+		waiting = append(waiting, index)
+		slow = time.After(f.fallbackDelayOf(index))
+		asked++
+	}
 
+	askNext()
+	for len(waiting) > 0 {
 		select {
 		case <-slow:
-			askNext = true
+			askNext()
 		case r := <-results:
 			f.recordResult(r.index, r.err)
 			at := slices.Index(waiting, r.index)
@@ -196,10 +199,8 @@ func (f *Forwarder) resolve(ctx context.Context, q Question, via []byte) *dns.Ms
 				return r.answer
 			}
 			waiting = slices.Delete(waiting, at, at+1)
-			if r.index == next-1 {
-				// The last recursor asked has failed, so do not wait for its timer.
-				slow = nil
-				askNext = true
+			if r.index == asked-1 {
+				askNext() // the last recursor asked has failed, so do not wait for its timer
 			}
 		}
 	}
