@@ -110,15 +110,15 @@ func (d *disk) recordCrash(before string) error {
 	d.steps++
 	losses := []loss{
 		{name: "kill"},
-		{name: "loss of content", content: true},
-		{name: "loss of content and names", content: true, names: true},
+		{name: "loss of content", losesContent: true},
+		{name: "loss of content and names", losesContent: true, losesNames: true},
 	}
 	for _, l := range losses {
 		im := &image{
 			name:         fmt.Sprintf("%s before step %d (%s)", l.name, d.steps, before),
 			files:        files{},
 			confirmed:    d.confirmed,
-			powerFailure: l.content,
+			powerFailure: l.losesContent,
 		}
 		if err := d.collect(im.files, root, "", l); err != nil {
 			return err
@@ -139,8 +139,8 @@ func (d *disk) recordCrash(before string) error {
 
 // loss is what a crash loses unless it was synced.
 type loss struct {
-	name           string
-	content, names bool
+	name                     string
+	losesContent, losesNames bool
 }
 
 // collect adds the files and subfolders of dir that survive a crash to the map into. prefix is the
@@ -148,7 +148,7 @@ type loss struct {
 // content of files, collect uses their state at the last sync. It reads the rest from the real disk.
 func (d *disk) collect(into files, dir *node, prefix string, l loss) (err error) {
 	names := dir.names
-	if !l.names {
+	if !l.losesNames {
 		names, err = d.list(filepath.Join(d.root, prefix))
 		if err != nil {
 			return err
@@ -161,7 +161,7 @@ func (d *disk) collect(into files, dir *node, prefix string, l loss) (err error)
 		case n.info.IsDir():
 			into[path+"/"] = nil
 			err = d.collect(into, n, path+"/", l)
-		case l.content:
+		case l.losesContent:
 			into[path] = n.content
 		default:
 			into[path], err = os.ReadFile(filepath.Join(d.root, path))

@@ -40,32 +40,40 @@ func trace(cmd *exec.Cmd, d *disk) (traced bool, err error) {
 	}
 	defer func() { _ = cmd.Process.Release() }()
 
-	pid := cmd.Process.Pid
 	t := tracer{disk: d}
-	var firstErr error
-	for first := true; ; first = false {
-		thread, status, err := waitForThread(pid)
-		switch {
-		case err != nil:
-			return true, err
-		case thread == pid && !status.Stopped():
-			// The process has ended.
-			if firstErr == nil && status.ExitStatus() != 0 {
-				firstErr = fmt.Errorf("the work has failed with status %#x", status)
+	return true, t.follow(cmd.Process)
+}
+
+// follow handles each stop of the threads of a newly started process, until the process has ended.
+// If a stop cannot be handled, it kills the process, and still waits for its end.
+func (t *tracer) follow(process *os.Process) error {
+	var failure error
+	optionsSet := false
+	for {
+		thread, status, err := waitForThread(process.Pid)
+		if err != nil {
+			return err
+		}
+
+		processEnded := thread == process.Pid && !status.Stopped()
+		if processEnded {
+			if failure == nil && status.ExitStatus() != 0 {
+				failure = fmt.Errorf("the work has failed with status %#x", status)
 			}
-			return true, errors.Join(firstErr, d.recordCrash("end"))
-		case first:
-			// The process has stopped after its exec, so the options can be set.
+			return errors.Join(failure, t.disk.recordCrash("end"))
+		}
+
+		// Options can be set only while the process is stopped, which first happens after its exec.
+		if !optionsSet {
 			const options = unix.PTRACE_O_TRACESYSGOOD | unix.PTRACE_O_TRACECLONE | unix.PTRACE_O_EXITKILL
-			err = unix.PtraceSetOptions(pid, options)
+			err = unix.PtraceSetOptions(process.Pid, options)
+			optionsSet = true
 		}
 		if err == nil {
 			err = t.handle(thread, status)
 		}
-
-		// The first error kills the process. The loop goes on until the process has ended.
-		if err != nil && firstErr == nil {
-			firstErr = errors.Join(err, cmd.Process.Kill())
+		if err != nil && failure == nil {
+			failure = errors.Join(err, process.Kill())
 		}
 	}
 }

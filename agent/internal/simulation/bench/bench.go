@@ -264,15 +264,24 @@ func (t test) measure(ctx context.Context, set settings, results *table, alone <
 	}
 	defer func() { _ = os.RemoveAll(dir) }()
 
-	// A listener reserves the subnet, so that several runs do not collide.
-	for subnet := 100; subnet < 200; subnet++ {
-		var reserved net.Listener
-		if reserved, err = net.Listen("tcp", fmt.Sprintf("127.%d.0.1:%d", subnet, rpcPort+1)); err == nil {
-			err = t.run(&bench{table: results, ctx: ctx, set: set, dir: dir, alone: alone, subnet: subnet})
-			return cmp.Or(err, ctx.Err(), reserved.Close())
+	subnet, reservation, err := reserveSubnet()
+	if err != nil {
+		return err
+	}
+	err = t.run(&bench{table: results, ctx: ctx, set: set, dir: dir, alone: alone, subnet: subnet})
+	return cmp.Or(err, ctx.Err(), reservation.Close())
+}
+
+// reserveSubnet finds a loopback subnet that no other test uses, also in other processes. It stays
+// reserved until the listener is closed.
+func reserveSubnet() (subnet int, reservation net.Listener, err error) {
+	for subnet = 100; subnet < 200; subnet++ {
+		reservation, err = net.Listen("tcp", fmt.Sprintf("127.%d.0.1:%d", subnet, rpcPort+1))
+		if err == nil {
+			return subnet, reservation, nil
 		}
 	}
-	return err
+	return 0, nil, err
 }
 
 // parse reads the command line. names are the sections and tests that it selects, if any.

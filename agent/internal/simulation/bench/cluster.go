@@ -137,7 +137,11 @@ func (c *cluster) populate(n int) error {
 	if c.kind.label == consul {
 		return nil
 	}
+	return c.awaitFullMembership(n)
+}
 
+// awaitFullMembership waits until each agent knows all n members.
+func (c *cluster) awaitFullMembership(n int) error {
 	for i, a := range c.agents {
 		// A Serf agent that has missed a join would learn of it only at its next exchange of state.
 		// So let it join the first agent again, which knows all members.

@@ -101,30 +101,20 @@ func (d dockerHosts) measureDeploys() error {
 	}
 
 	var turns []float64
-	var err error // of the latest deploy; after the last one, composeAlone runs before it is returned
-	for _, c := range []rollingCase{goodRelease, badRelease, quickRelease, largeRelease} {
+	for _, c := range []rollingCase{goodRelease, badRelease, quickRelease} {
+		out, err := d.measure(gossip, c, c.deployCommand())
 		if err != nil {
 			return err
 		}
-
-		command := "gossip deploy web gossip-" + c.tag + " -waves 1,2"
-		if !c.watched {
-			command += " -watch 100ms"
-		}
-		if c.rollsBack() {
-			command = "! " + command // the command must fail
-		}
-
-		var out string
-		out, err = d.measure(gossip, c, command)
-		if c == goodRelease || c == quickRelease {
+		if c != badRelease {
 			turns = append(turns, turnTimes(out)...)
 		}
 	}
+	_, largeErr := d.measure(gossip, largeRelease, largeRelease.deployCommand())
 
 	// This comes last, because a container that is started by hand changes the next rollback.
 	alone, aloneErr := d.composeAlone()
-	if err := errors.Join(err, aloneErr); err != nil {
+	if err := errors.Join(largeErr, aloneErr); err != nil {
 		return err
 	}
 	d.add("`compose up` by hand, until the first answer", "s", noTarget, alone...)
@@ -132,6 +122,18 @@ func (d dockerHosts) measureDeploys() error {
 		d.add("turn of a host, above that", "s", atMost(2), turn-median(alone))
 	}
 	return nil
+}
+
+// deployCommand returns the shell command that deploys the release with gossip.
+func (c rollingCase) deployCommand() string {
+	command := "gossip deploy web gossip-" + c.tag + " -waves 1,2"
+	if !c.watched {
+		command += " -watch 100ms"
+	}
+	if c.rollsBack() {
+		command = "! " + command // the deploy must fail
+	}
+	return command
 }
 
 // turnTimes reads the output of a deploy, whose lines begin with the elapsed time, a host and its

@@ -58,27 +58,30 @@ func (c *cluster) writeMany(agents []*agent, prefix string, count, size int) err
 // one agent until it matches the first, and then goes on to the next. It returns the time since
 // began.
 func (c *cluster) awaitEqualStores(agents []*agent, entries int, began time.Time) (time.Duration, error) {
+	agreeing := 0 // agents[:agreeing] have all entries, and the same digest
 	digest := ""
-	for i := 0; i < len(agents); {
-		stats, err := agents[i].rpc.Stats(c.ctx)
+	for agreeing < len(agents) {
+		next := agents[agreeing]
+		stats, err := next.rpc.Stats(c.ctx)
 		if err != nil {
 			return 0, err
 		}
 
 		kv := stats["kv"]
 		hasAll := kv["entries"] == fmt.Sprint(entries)
-		if hasAll && (i == 0 || kv["digest"] == digest) {
+		if hasAll && (agreeing == 0 || kv["digest"] == digest) {
 			digest = kv["digest"]
-			i++
+			agreeing++
 			continue
 		}
 
 		if time.Since(began) > stepTimeout {
 			return 0, fmt.Errorf("%s has %s of %d entries after %v, digest %s; others have %s",
-				agents[i].name, kv["entries"], entries, stepTimeout, kv["digest"], digest)
+				next.name, kv["entries"], entries, stepTimeout, kv["digest"], digest)
 		}
 		if hasAll {
-			i = 0 // the digest of the first agent may have changed, too
+			// Only the digest differs. That of the earlier agents may be the outdated one, so start over.
+			agreeing = 0
 		}
 		time.Sleep(5 * time.Millisecond)
 	}
@@ -292,28 +295,8 @@ func (b *bench) testNew() error {
 	if err != nil {
 		return err
 	}
-	worst := 0.0
-	done := make(chan struct{})
-	var sampling sync.WaitGroup
-	defer sampling.Wait()
-	stopSampling := sync.OnceFunc(func() { close(done) })
+	stopSampling := sampleMemoryGrowth(slices.Clone(c.agents), idle)
 	defer stopSampling()
-	first := slices.Clone(c.agents)
-	sampling.Go(func() {
-		tick := time.NewTicker(20 * time.Millisecond)
-		for {
-			select {
-			case <-tick.C:
-			case <-done:
-				tick.Stop()
-				return
-			}
-			for _, a := range first {
-				now, _ := a.memory("RssAnon")
-				worst = max(worst, now-idle)
-			}
-		}
-	})
 
 	// Fill the store in batches.
 	for written := 0; written < entries; written += 500 {
@@ -335,8 +318,7 @@ func (b *bench) testNew() error {
 	}
 	b.add("a new member receives 16 MiB in 20,000 entries: from its start", "ms", atMost(3000), ms(took))
 	b.sleep(5 * time.Second) // it saves them
-	stopSampling()
-	sampling.Wait()
+	worst := stopSampling()
 
 	stats, err := c.agents[0].rpc.Stats(b.ctx)
 	if err != nil {
@@ -348,9 +330,38 @@ func (b *bench) testNew() error {
 	return nil
 }
 
+// sampleMemoryGrowth reads the memory of the agents in the background until stop is called. stop
+// returns the most bytes that one agent has used above idle, and may be called repeatedly.
+func sampleMemoryGrowth(agents []*agent, idle float64) (stop func() float64) {
+	worst := 0.0
+	done := make(chan struct{})
+	var sampling sync.WaitGroup
+	sampling.Go(func() {
+		tick := time.NewTicker(20 * time.Millisecond)
+		defer tick.Stop()
+		for {
+			select {
+			case <-tick.C:
+			case <-done:
+				return
+			}
+			for _, a := range agents {
+				used, _ := a.memory("RssAnon")
+				worst = max(worst, used-idle)
+			}
+		}
+	})
+
+	return sync.OnceValue(func() float64 {
+		close(done)
+		sampling.Wait()
+		return worst
+	})
+}
+
 // testWriteRate writes 1,000 entries a second through three agents.
 func (b *bench) testWriteRate() error {
-	const rate, seconds, callers = 1000, 10, 8 // callers for each agent
+	const rate, seconds, callersPerAgent = 1000, 10, 8
 	c, err := b.startStoreCluster(3)
 	if err != nil {
 		return err
@@ -360,9 +371,10 @@ func (b *bench) testWriteRate() error {
 	// Each caller has its own connection. The callers take the writes in turn, and write k is due
 	// k/rate seconds after the start.
 	var all sync.WaitGroup
-	errs := make([]error, len(c.agents)*callers)
+	callers := len(c.agents) * callersPerAgent
+	errs := make([]error, callers)
 	began := time.Now()
-	for i := range errs {
+	for i := range callers {
 		all.Go(func() {
 			a := c.agents[i%len(c.agents)]
 			cl, err := a.newClient(b.ctx)
@@ -372,7 +384,7 @@ func (b *bench) testWriteRate() error {
 			}
 			defer func() { _ = cl.Close() }()
 			own := &agent{name: a.name, rpc: cl}
-			for k := i; k < rate*seconds && errs[i] == nil; k += len(errs) {
+			for k := i; k < rate*seconds && errs[i] == nil; k += callers {
 				time.Sleep(time.Until(began.Add(time.Duration(k) * time.Second / rate)))
 				_, errs[i] = c.write(own, fmt.Sprint("rate/", k), make([]byte, 100))
 			}

@@ -216,17 +216,8 @@ func (b *bench) testMissed() error {
 	missed := make([]int, size)
 	err := inTurn([]int{1, 2, 3, 4, 5}, func(i int) error {
 		trial := func(c *cluster) (err error) {
-			others := c.others(c.agents[i])
-			joined := make(chan error)
-			go func() {
-				c.sleep(seconds * time.Second / 3)
-				c.agents[i].kill()
-				c.sleep(seconds * time.Second / 3)
-				_, err := c.grow()
-				joined <- err
-			}()
-			missed[i], err = c.flood(others, rate, seconds)
-			return errors.Join(err, <-joined)
+			missed[i], err = c.floodDuringChurn(i, rate, seconds)
+			return err
 		}
 		return b.withCluster(size, trial)(b.gossip(agentKind{}))
 	})
@@ -235,4 +226,21 @@ func (b *bench) testMissed() error {
 		b.add(what, "", atMost(0), float64(slices.Max(missed)))
 	}
 	return err
+}
+
+// floodDuringChurn is like flood, but kills the agent victim after a third of the time, and starts a
+// new agent after two thirds. Neither of the two counts as a receiver.
+func (c *cluster) floodDuringChurn(victim, rate, seconds int) (missed int, err error) {
+	receivers := c.others(c.agents[victim])
+	third := time.Duration(seconds) * time.Second / 3
+	joined := make(chan error)
+	go func() {
+		c.sleep(third)
+		c.agents[victim].kill()
+		c.sleep(third)
+		_, err := c.grow()
+		joined <- err
+	}()
+	missed, err = c.flood(receivers, rate, seconds)
+	return missed, errors.Join(err, <-joined)
 }

@@ -233,37 +233,40 @@ func (l *largeCatalog) changeCost() (time.Duration, error) {
 	w := l.web
 
 	// Measure the agent at rest, after it has sent all gossip about its join.
-	err := l.drain(w.ctx)
+	drainErr := l.drain(w.ctx)
 	w.sleep(10 * time.Second)
-	idle, err1 := w.cpuDuring(func() error {
+	idle, idleErr := w.cpuDuring(func() error {
 		w.sleep(changes * pause)
 		return nil
 	})
 
-	// The changes come in pairs: an instance fails, and passes again. Only the last instance stays
-	// critical, which shows afterwards that the changes have arrived.
-	busy, err2 := w.cpuDuring(func() error {
-		for n := range changes {
-			status := service.Passing
-			if n%2 == 0 || n == changes-1 {
-				status = service.Critical
-			}
-			// Spread the pairs over the members. Count down, so that the last pair is for member 0,
-			// whose instance belongs to app-0, the service that is checked below.
-			pairsLeft := changes/2 - 1 - n/2
-			member := pairsLeft * 61 % l.members
+	busy, busyErr := w.cpuDuring(func() error { return l.flapInstances(changes/2, pause) })
+
+	// One instance of app-0 has stayed critical. If the agent knows that, the changes have arrived.
+	arrivalErr := w.await("app-0", min(l.members, perService)-1)
+	return (busy - idle) / changes, errors.Join(drainErr, idleErr, busyErr, arrivalErr)
+}
+
+// flapInstances sends pairs of changes to the agent, with a pause after each change. In each pair, an
+// instance fails and passes again. The last pair instead leaves an instance of app-0 critical.
+func (l *largeCatalog) flapInstances(pairs int, pause time.Duration) error {
+	for pair := pairs - 1; pair >= 0; pair-- {
+		member := pair * 61 % l.members // spreads the pairs over the members
+		statuses := []service.Status{service.Critical, service.Passing}
+		if pair == 0 { // the instance of member 0 belongs to app-0
+			statuses = []service.Status{service.Critical, service.Critical}
+		}
+
+		for _, status := range statuses {
 			entries, err := l.write(member, l.instance(member, 0, status))
-			if err == nil {
-				err = l.push(entries[0])
-			}
 			if err != nil {
 				return err
 			}
-			w.sleep(pause)
+			if err := l.push(entries[0]); err != nil {
+				return err
+			}
+			l.web.sleep(pause)
 		}
-		return nil
-	})
-
-	arrivalErr := w.await("app-0", min(l.members, perService)-1)
-	return (busy - idle) / changes, errors.Join(err, err1, err2, arrivalErr)
+	}
+	return nil
 }

@@ -53,7 +53,15 @@ func (b *bench) testIdle() error {
 		}
 	}
 
+	smallClusters := clusters[len(kinds):] // without the single agents
+	return b.measureIdle(clusters, smallClusters)
+}
+
+// measureIdle lets the clusters rest, and adds rows for their memory and processor time. It counts
+// the traffic only for smallClusters, which are those with more than one agent.
+func (b *bench) measureIdle(clusters, smallClusters []*cluster) error {
 	b.sleep(settleTime)
+	var err error
 	before := map[*agent]time.Duration{}
 	for _, c := range clusters {
 		err = errors.Join(err, inTurn(c.agents, func(a *agent) (err error) {
@@ -77,7 +85,6 @@ func (b *bench) testIdle() error {
 		return 100 * (after - before[a]).Seconds() / b.set.idle.Seconds(), err
 	}
 	resident := fmt.Sprintf("resident memory after %.0f s", (settleTime + b.set.idle).Seconds())
-	smallClusters := clusters[len(kinds):] // without the single agents
 	return errors.Join(
 		reportIdle(clusters, resident, "MiB", noTarget, mebibytes("VmRSS")),
 		reportIdle(clusters, "of that not from files", "MiB", relative(1, serf), mebibytes("RssAnon")),

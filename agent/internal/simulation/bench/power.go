@@ -169,14 +169,19 @@ func (e *edge) startHAProxy(haproxy string) error {
 	if e.kind.label == consul {
 		config += consulBackend
 	}
-	err := errors.Join(
+	filesErr := errors.Join(
 		os.Mkdir(path("conf.d"), 0o700),
 		os.WriteFile(path("haproxy.cfg"), []byte(config), 0o600),
 		os.WriteFile(path("lbsync.hcl"), fmt.Appendf(nil, "state_dir = %q\n", path("state")), 0o600),
-		start(haproxy, "-W", "-S", path("master"), "-p", path("pid"), "-f", path("haproxy.cfg"), "-f", path("conf.d")),
-		e.awaitServers(0, webHosts)) // any number of servers: HAProxy only has to answer
-	if err != nil || e.kind.label == consul {
+	)
+	startErr := start(haproxy, "-W", "-S", path("master"), "-p", path("pid"),
+		"-f", path("haproxy.cfg"), "-f", path("conf.d"))
+	answerErr := e.awaitServers(0, webHosts) // any number of servers: HAProxy only has to answer
+	if err := errors.Join(filesErr, startErr, answerErr); err != nil {
 		return err
+	}
+	if e.kind.label == consul {
+		return nil
 	}
 
 	setUp := command(lbsync, "init", "haproxy", "-service=web", "-listen=:80",

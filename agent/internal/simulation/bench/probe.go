@@ -89,34 +89,35 @@ func (p *probe) await(want string) (answer, error) {
 // state checks whether all servers have switched to the answer want. A server has switched if its
 // latest answers are all want, and their number has reached the constant stable.
 //
-// If all have, last is the answer with which the slowest server switched, and other is empty.
+// If all have, slowest is the answer with which the slowest server switched, and other is empty.
 // Otherwise, other describes what one server answers instead.
-func (p *probe) state(want string) (last answer, other string) {
+func (p *probe) state(want string) (slowest answer, other string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for i, answers := range p.answers {
-		// Go back to the answer with which the server switched. Skip open questions, which have no text.
-		var first answer
-		equal := 0
-		before := "too few answers"
-		for _, a := range slices.Backward(answers) {
-			if a.text == want {
-				first = a
-				equal++
-			} else if a.text != "" {
-				before = a.text
-				break
-			}
+		switched, length, before := finalStreak(answers, want)
+		if length < stable {
+			return slowest, fmt.Sprintf("server %d has %s", i, before)
 		}
-
-		if equal < stable {
-			return last, fmt.Sprintf("server %d has %s", i, before)
-		}
-		if first.received.After(last.received) {
-			last = first
+		if switched.received.After(slowest.received) {
+			slowest = switched
 		}
 	}
-	return last, ""
+	return slowest, ""
+}
+
+// finalStreak finds the unbroken series of the answer want at the end of answers. It returns the
+// start and the length of that series, and describes what the server had answered before it.
+func finalStreak(answers []answer, want string) (start answer, length int, before string) {
+	for _, a := range slices.Backward(answers) {
+		if a.text == want {
+			start = a
+			length++
+		} else if a.text != "" { // an open question has no text, and does not break the series
+			return start, length, a.text
+		}
+	}
+	return start, length, "too few answers"
 }
 
 // count stops the probe. It returns how many questions were asked since the given time, and how many

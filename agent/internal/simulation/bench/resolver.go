@@ -83,21 +83,29 @@ func dnsText(query, reply []byte) string {
 	rest := reply[len(query):]
 	answerCount := binary.BigEndian.Uint16(reply[6:dnsHeader])
 	for range answerCount {
-		// Skip the labels of the owner name. It ends with 0, or with a compression pointer (0xc0).
-		for len(rest) > 0 && rest[0] != 0 && rest[0] < 0xc0 {
-			rest = rest[min(len(rest), 1+int(rest[0])):]
-		}
-		size := 1 + 10 + 4 // the end of the owner, the fixed fields, the address
-		if len(rest) > 0 && rest[0] != 0 {
-			size++ // a pointer has two bytes
-		}
-		if len(rest) < size {
+		const fixedFields, addrSize = 10, 4
+		record := skipName(rest)
+		if len(record) < fixedFields+addrSize {
 			return noAnswer
 		}
-		addrs = append(addrs, netip.AddrFrom4([4]byte(rest[size-4:size])))
-		rest = rest[size:]
+		addrs = append(addrs, netip.AddrFrom4([addrSize]byte(record[fixedFields:])))
+		rest = record[fixedFields+addrSize:]
 	}
 	return addrText(addrs)
+}
+
+// skipName returns what follows the DNS name at the start of data, or nothing if the name is cut off.
+func skipName(data []byte) []byte {
+	for len(data) > 0 {
+		switch {
+		case data[0] == 0: // the empty label ends a name
+			return data[1:]
+		case data[0] >= 0xc0: // so does a compression pointer, which has two bytes
+			return data[min(len(data), 2):]
+		}
+		data = data[min(len(data), 1+int(data[0])):]
+	}
+	return nil
 }
 
 func addrText(addrs []netip.Addr) string {

@@ -72,15 +72,15 @@ func (b *bench) testCrash() error {
 		if err := processes[0].Close(); err != nil {
 			return err
 		}
-		var balanced time.Duration
+		var balancerTook time.Duration
 		var waiting sync.WaitGroup
 		var balancerErr error
 		waiting.Go(func() {
 			balancerErr = balancer.await(b.ctx, name, c.agents[first].name, absent)
-			balanced = time.Since(began)
+			balancerTook = time.Since(began)
 		})
 		err = c.awaitDNS(name, first, absent)
-		took := time.Since(began)
+		dnsTook := time.Since(began)
 		waiting.Wait()
 		if err = errors.Join(err, balancerErr); err != nil {
 			return err
@@ -88,9 +88,9 @@ func (b *bench) testCrash() error {
 
 		what := fmt.Sprintf("a process dies, with a tcp check every second: removed from DNS on all %d agents",
 			len(c.agents))
-		b.add(what, "ms", atMost(1100), ms(took))
+		b.add(what, "ms", atMost(1100), ms(dnsTook))
 		if balancer != nil {
-			b.add("HAProxy sends it no more requests", "ms", atMost(1100), ms(balanced))
+			b.add("HAProxy sends it no more requests", "ms", atMost(1100), ms(balancerTook))
 		}
 	}
 	return nil

@@ -246,8 +246,8 @@ func (s *site) usage(f func() error) ([]usage, error) {
 func (s *site) changeCosts(other *site) error {
 	const changes, pause = 100, 100 * time.Millisecond
 	failing := other.addrs(offering[0]) // the answer while the second instance fails
-	p := s.probe("web0.service."+other.name, pause, s.all...)
-	defer p.stop()
+	otherProbe := s.probe("web0.service."+other.name, pause, s.all...)
+	defer otherProbe.stop()
 	localProbe := s.probe("web0.service", pause, s.all...)
 	defer localProbe.stop()
 
@@ -264,16 +264,17 @@ func (s *site) changeCosts(other *site) error {
 		}
 		return err
 	}
-	busy, err2 := s.usage(func() error { return change(other) })
-	own, err3 := s.usage(func() error { return change(s) })
+	otherChanges, err2 := s.usage(func() error { return change(other) })
+	ownChanges, err3 := s.usage(func() error { return change(s) })
 	if err := errors.Join(err1, err2, err3); err != nil {
 		return err
 	}
 
 	// Make sure that at least half of the failures showed in DNS. Agents combine changes that follow
 	// each other closely, which would make a single change look cheaper.
-	if seen := p.series(failing); seen < siteSize*changes/4 {
-		return fmt.Errorf("DNS had only %d of %d failures", seen, siteSize*changes/2)
+	const failures = siteSize * changes / 2 // every second change is a failure, and each agent should see it
+	if seen := otherProbe.series(failing); seen < failures/2 {
+		return fmt.Errorf("DNS had only %d of %d failures", seen, failures)
 	}
 
 	// Report the usage above idle. local and remote are bytes within the site, and between the sites.
@@ -284,21 +285,21 @@ func (s *site) changeCosts(other *site) error {
 	for _, role := range roles {
 		for _, i := range role.agents {
 			s.add("a change in that site: processor time of "+role.name, "µs", noTarget,
-				(busy[i].cpu-idle[i].cpu)/changes)
+				(otherChanges[i].cpu-idle[i].cpu)/changes)
 			s.add("bytes that "+role.name+" sends for it in its own site", "B", noTarget,
-				(busy[i].local-idle[i].local)/changes)
+				(otherChanges[i].local-idle[i].local)/changes)
 		}
 	}
 	for _, i := range ordinary {
 		if i != offering[1] { // the writer has more to do
 			s.add("an agent's processor time for it, relative to a change in its own site", "", noTarget,
-				(busy[i].cpu-idle[i].cpu)/(own[i].cpu-idle[i].cpu))
+				(otherChanges[i].cpu-idle[i].cpu)/(ownChanges[i].cpu-idle[i].cpu))
 		}
 	}
 	addresses := float64(len(gateways))
 	for _, i := range gateways {
 		s.add("bytes between the sites for it, for each gateway and address", "B", noTarget,
-			(busy[i].remote-idle[i].remote)/changes/addresses)
+			(otherChanges[i].remote-idle[i].remote)/changes/addresses)
 		s.add("an idle link, for each gateway and address", "B/s", noTarget,
 			idle[i].remote/(changes*pause).Seconds()/addresses)
 	}

@@ -87,19 +87,18 @@ func (t *table) String() string { return t.markdown("target", t.verdict) }
 // page returns Markdown for the manual.
 func (t *table) page() string { return t.markdown("ratio", t.ratio) }
 
-// markdown returns the table, with a column for each program, and then the notes. A further column
-// has the heading title, and the result of last for each row. It is left out if all its cells are
-// empty.
-func (t *table) markdown(title string, last func(row) string) string {
+// markdown returns the table, with a column for each program, and then the notes. An extra column
+// has the heading extraTitle, and gets its cells from extraCell. It is left out if all are empty.
+func (t *table) markdown(extraTitle string, extraCell func(row) string) string {
 	var out strings.Builder
 	line := func(cells []string) { fmt.Fprintf(&out, "| %s |\n", strings.Join(cells, " | ")) }
 	programs := append([]string{gossip}, t.peers...)
-	filled := slices.ContainsFunc(t.rows, func(r row) bool { return last(r) != "" })
+	hasExtra := slices.ContainsFunc(t.rows, func(r row) bool { return extraCell(r) != "" })
 
 	if len(t.rows) > 0 {
 		head := append([]string{""}, programs...)
-		if filled {
-			head = append(head, title)
+		if hasExtra {
+			head = append(head, extraTitle)
 		}
 		line(head)
 		line(slices.Repeat([]string{"---"}, len(head)))
@@ -109,8 +108,8 @@ func (t *table) markdown(title string, last func(row) string) string {
 			for _, p := range programs {
 				cells = append(cells, summary(t.values[cell{r.what, p}], r.unit))
 			}
-			if filled {
-				cells = append(cells, last(r))
+			if hasExtra {
+				cells = append(cells, extraCell(r))
 			}
 			line(cells)
 		}

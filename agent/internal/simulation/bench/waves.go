@@ -52,39 +52,45 @@ func (b *bench) testScaling() error {
 // time of the command.
 func (b *bench) deployCost(n, deploys int, goal target) (cost float64, err error) {
 	err = b.withApp(n, "", func(c *webCluster) error {
-		return c.whilePolling("deploys", func() error {
-			idle, err := c.cpuDuring(func() error {
-				c.sleep(settleTime)
-				return nil
-			})
-			if err != nil {
-				return err
-			}
-
-			var costs []float64
-			for k := range deploys {
-				var took time.Duration
-				began := time.Now()
-				used, err := c.cpuDuring(func() (err error) {
-					took, err = c.deploy(fmt.Sprint("v", 1+k))
-					c.sleep(afterDeploy)
-					return err
-				})
-				if err != nil {
-					return err
-				}
-
-				// Subtract what idle agents would have used in the same time.
-				baseline := ms(idle) * time.Since(began).Seconds() / settleTime.Seconds()
-				costs = append(costs, (ms(used)-baseline)/float64(n))
-				c.add(c.row("time of the command"), "s", goal, took.Seconds())
-				c.add(c.row("processor time of each for one deploy, above idle"), "ms", noTarget, costs[k])
-			}
-			cost = median(costs)
-			return nil
+		return c.whilePolling("deploys", func() (err error) {
+			cost, err = c.timeDeploys(n, deploys, goal)
+			return err
 		})
 	})
 	return cost, err
+}
+
+// timeDeploys measures the n agents at rest, and then during each deploy. It adds rows for each
+// deploy, and returns the median milliseconds of processor time that a deploy adds to one agent.
+func (c *webCluster) timeDeploys(n, deploys int, goal target) (float64, error) {
+	idle, err := c.cpuDuring(func() error {
+		c.sleep(settleTime)
+		return nil
+	})
+	if err != nil {
+		return 0, err
+	}
+
+	var costs []float64
+	for k := range deploys {
+		var took time.Duration
+		began := time.Now()
+		used, err := c.cpuDuring(func() (err error) {
+			took, err = c.deploy(fmt.Sprint("v", 1+k))
+			c.sleep(afterDeploy)
+			return err
+		})
+		if err != nil {
+			return 0, err
+		}
+
+		// Subtract what idle agents would have used in the same time.
+		baseline := ms(idle) * time.Since(began).Seconds() / settleTime.Seconds()
+		costs = append(costs, (ms(used)-baseline)/float64(n))
+		c.add(c.row("time of the command"), "s", goal, took.Seconds())
+		c.add(c.row("processor time of each for one deploy, above idle"), "ms", noTarget, costs[k])
+	}
+	return median(costs), nil
 }
 
 // withApp runs f with n agents that have the service app. It is set up as by 'gossip service init', but

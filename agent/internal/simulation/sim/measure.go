@@ -121,47 +121,35 @@ func measure(w *World, progress func(string)) Report {
 	r.Idle = w.traffic(nodes, max(30*time.Second, pushPullScale(timing.PushPullInterval, nodes)/4))
 
 	progress("user events")
-	var spreads []Spread
 	before := w.counters
 	began := w.Now()
-	for i := range rounds {
-		spreads = append(spreads, w.measureEvent(i*nodes/rounds, fmt.Sprint("event ", i)))
-	}
-	r.Event = median(spreads)
+	r.Event = medianOfRuns(rounds, func(i int) Spread {
+		return w.measureEvent(i*nodes/rounds, fmt.Sprint("event ", i))
+	})
 	// Subtract the packets that an idle agent would have sent in this time.
 	idle := r.Idle.BytesPerSecond * (1 - r.Idle.StreamShare) * (w.Now() - began).Seconds()
 	r.EventBytes = (float64(w.counters.PacketBytes-before.PacketBytes)/float64(nodes) - idle) / rounds
 
 	progress("joins")
-	spreads = nil
-	for i := range rounds {
-		spreads = append(spreads, w.measureJoin(nodes+i, i*nodes/rounds))
-	}
-	r.Join = median(spreads)
+	r.Join = medianOfRuns(rounds, func(i int) Spread { return w.measureJoin(nodes+i, i*nodes/rounds) })
 
 	progress("leaves")
-	spreads = nil
 	// Agents that have just joined are left out: in a large cluster they pass on membership changes
 	// for minutes.
-	for i := range min(rounds, nodes/4) {
-		spreads = append(spreads, w.measureGone(nodes/2+i, view.StatusLeft, w.Leave, 30*time.Second))
-	}
-	r.Leave = median(spreads)
+	r.Leave = medianOfRuns(min(rounds, nodes/4), func(i int) Spread {
+		return w.measureGone(nodes/2+i, view.StatusLeft, w.Leave, 30*time.Second)
+	})
 	w.Run(2*timing.Broadcast + timing.Propagate)
 
 	progress("crashes")
-	spreads = nil
-	for i := range min(rounds, nodes/4) {
-		spreads = append(spreads, w.measureGone(1+i, view.StatusFailed, w.Kill, 5*time.Minute))
-	}
-	r.Crash = median(spreads)
+	r.Crash = medianOfRuns(min(rounds, nodes/4), func(i int) Spread {
+		return w.measureGone(1+i, view.StatusFailed, w.Kill, 5*time.Minute)
+	})
 
 	progress("silent hosts")
-	spreads = nil
-	for i := range rounds {
-		spreads = append(spreads, w.measureGone(nodes+i, view.StatusFailed, w.PowerOff, 5*time.Minute))
-	}
-	r.Silent = median(spreads)
+	r.Silent = medianOfRuns(rounds, func(i int) Spread {
+		return w.measureGone(nodes+i, view.StatusFailed, w.PowerOff, 5*time.Minute)
+	})
 
 	progress("packet loss")
 	r.False = w.measureFalse(nodes - 1)
@@ -172,6 +160,15 @@ func measure(w *World, progress func(string)) Report {
 		r.Cold = measureCold(nodes, w.cfg)
 	}
 	return r
+}
+
+// medianOfRuns runs a measurement n times, and returns the median result.
+func medianOfRuns(n int, run func(i int) Spread) Spread {
+	var spreads []Spread
+	for i := range n {
+		spreads = append(spreads, run(i))
+	}
+	return median(spreads)
 }
 
 // coldLimit is the maximum number of agents for a cold start, in which each agent gossips the join

@@ -20,9 +20,8 @@ const hurryPause = 20 * time.Millisecond
 func newPiggyback() piggyback { return piggyback{budget: rate.Bucket{PerSecond: 1, Burst: 4}} }
 
 // piggybackSoon schedules a round of pings that carry the queued gossip, unless a round is
-// scheduled or eager push is off (Fanout is 0). A normal round has no pause, and is skipped if the
-// budget is used up. While a caller waits for its own message to be sent, rounds need no budget,
-// and each round schedules another one with hurryPause.
+// scheduled or eager push is off (Fanout is 0). The first round has no pause. While a caller waits
+// for its own message to be sent, the round is repeated after hurryPause.
 func (n *node) piggybackSoon(pause time.Duration) {
 	if n.piggyback.due || n.w.cfg.Timing.Fanout == 0 {
 		return
@@ -30,13 +29,9 @@ func (n *node) piggybackSoon(pause time.Duration) {
 	n.piggyback.due = true
 	n.call(pause, func() {
 		n.piggyback.due = false
-		if n.piggyback.waiting == 0 {
-			if pause > 0 {
-				return // a repetition for a caller that has stopped waiting
-			}
-			if allowed := n.piggyback.budget.Take(n.w.now.time(), 1); !allowed {
-				return
-			}
+		isRepetition := pause > 0
+		if admitted := n.admitPiggyback(isRepetition); !admitted {
+			return
 		}
 
 		for _, to := range n.pushTo(n.w.cfg.Timing.Fanout) {
@@ -46,6 +41,18 @@ func (n *node) piggybackSoon(pause time.Duration) {
 			n.piggybackSoon(hurryPause)
 		}
 	})
+}
+
+// admitPiggyback reports whether a round of pings may run. While a caller waits, each round may.
+// Otherwise a repetition is needless, and a first round must take from the budget.
+func (n *node) admitPiggyback(isRepetition bool) bool {
+	if n.piggyback.waiting != 0 {
+		return true
+	}
+	if isRepetition {
+		return false
+	}
+	return n.piggyback.budget.Take(n.w.now.time(), 1)
 }
 
 // urgentDone registers a caller that waits for a message to be sent, which speeds up the gossip. It

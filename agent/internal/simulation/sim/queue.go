@@ -114,29 +114,14 @@ func (q *queue) take(list []*message, room, overhead, limit int) ([]*message, in
 				continue
 			}
 
-			p := items[i]
-			if i == 0 {
-				// The first message can be removed without moving the others.
-				items[0] = pending{}
-				q.tiers[tier] = items[1:]
-			} else {
-				q.tiers[tier] = slices.Delete(items, i, i+1)
-			}
-			q.count--
+			p := q.takeAt(tier, i) // the next message moves up to index i
 			list = append(list, p.m)
 			room -= p.size + overhead
 
 			if tier+1 < limit {
 				again = append(again, moved{tier + 1, p})
-				continue
-			}
-
-			// This was the last transmission.
-			if q.named != nil {
-				delete(q.named, p.m.subject)
-			}
-			if p.done != nil {
-				q.finished = append(q.finished, p.done)
+			} else {
+				q.retire(p)
 			}
 		}
 	}
@@ -148,6 +133,31 @@ func (q *queue) take(list []*message, room, overhead, limit int) ([]*message, in
 		q.tiers = nil
 	}
 	return list, room
+}
+
+// takeAt removes message i from a tier, and returns it.
+func (q *queue) takeAt(tier, i int) pending {
+	items := q.tiers[tier]
+	p := items[i]
+	if i == 0 {
+		// The first message can be removed without moving the others.
+		items[0] = pending{}
+		q.tiers[tier] = items[1:]
+	} else {
+		q.tiers[tier] = slices.Delete(items, i, i+1)
+	}
+	q.count--
+	return p
+}
+
+// retire forgets a message after its last transmission, and queues its callback.
+func (q *queue) retire(p pending) {
+	if q.named != nil {
+		delete(q.named, p.m.subject)
+	}
+	if p.done != nil {
+		q.finished = append(q.finished, p.done)
+	}
 }
 
 // retransmitLimit returns the number of transmissions of a message in a cluster of n members.

@@ -100,25 +100,8 @@ func (e *Endpoint) DialTimeout(addr string, timeout time.Duration) (net.Conn, er
 		return fail(err)
 	}
 
-	// Repeat the handshake, as TCP does, until it gets through in both directions.
-	limit := time.NewTimer(timeout)
-	defer limit.Stop()
-	connected := false
-	for backoff := synRetry; !connected; backoff *= 2 {
-		there, sent := e.net.segmentDelay(e.addr, to)
-		back, answered := e.net.segmentDelay(to, e.addr)
-		wait := backoff
-		connected = sent && answered
-		if connected {
-			wait = there + back
-		}
-		select {
-		case <-time.After(wait):
-		case <-limit.C:
-			return fail(os.ErrDeadlineExceeded)
-		case <-e.done:
-			return fail(net.ErrClosed)
-		}
+	if err := e.handshake(to, timeout); err != nil {
+		return fail(err)
 	}
 
 	local, err := e.net.connect(e, to)
@@ -126,6 +109,34 @@ func (e *Endpoint) DialTimeout(addr string, timeout time.Duration) (net.Conn, er
 		return fail(err)
 	}
 	return local, nil
+}
+
+// handshake waits as long as a TCP handshake would take. Like TCP, it repeats the attempt with
+// growing pauses until it gets through in both directions.
+func (e *Endpoint) handshake(to netip.AddrPort, timeout time.Duration) error {
+	limit := time.NewTimer(timeout)
+	defer limit.Stop()
+	wait := func(d time.Duration) error {
+		select {
+		case <-time.After(d):
+			return nil
+		case <-limit.C:
+			return os.ErrDeadlineExceeded
+		case <-e.done:
+			return net.ErrClosed
+		}
+	}
+
+	for backoff := synRetry; ; backoff *= 2 {
+		there, sent := e.net.segmentDelay(e.addr, to)
+		back, answered := e.net.segmentDelay(to, e.addr)
+		if sent && answered {
+			return wait(there + back)
+		}
+		if err := wait(backoff); err != nil {
+			return err
+		}
+	}
 }
 
 // connect creates a connection and passes the other end to the peer. It is refused if no agent runs
