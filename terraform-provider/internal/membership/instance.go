@@ -65,10 +65,13 @@ func (f InstanceFilter) lists(d service.Decision) bool {
 		return true
 	}
 
-	// The instance gets no traffic. If it drains, f.Draining has asked for it, so include it if it
-	// would be healthy enough for requests without the drain.
-	undrained := service.Instance{Status: d.Instance.Status}
-	return d.State == service.StateDraining && undrained.Available()
+	if d.State != service.StateDraining {
+		return false
+	}
+
+	// f.Draining asks for draining instances, but only for those that are healthy enough to serve.
+	statusOnly := service.Instance{Status: d.Instance.Status}
+	return statusOnly.Available()
 }
 
 // InstanceAddress returns the address of the selected instance, by default that of the member.

@@ -84,14 +84,15 @@ func (w Wait) Until(
 		ctx = limited
 	}
 
-	// last records the result of each check, and becomes the error if the time runs out.
-	last := WaitError{
+	// timeoutErr is kept up to date with each check, so that it can say what was seen last.
+	timeoutErr := WaitError{
 		Want:      w,
 		Instances: filter.Instance != nil,
 		byStatus:  filter.Instance != nil && len(filter.Instance.Statuses) > 0,
 	}
 	var (
 		lastView View
+		selected []Member
 		digest   string    // of the selection; "" while the checks fail
 		since    time.Time // start of the time in which the selection has had this digest
 	)
@@ -99,17 +100,18 @@ func (w Wait) Until(
 		view, err := read(ctx)
 		if err == nil {
 			lastView = view
-			last.Selected = filter.SelectIn(view)
-			last.Seen = view.Members
+			selected = filter.SelectIn(view)
+			timeoutErr.Selected = selected
+			timeoutErr.Seen = view.Members
 			err = guard.Check(view)
 		}
 
 		// StableFor starts again after a failed check, and after each change of the selection.
-		if err != nil || last.counted() < w.Min {
+		if err != nil || timeoutErr.counted() < w.Min {
 			digest = ""
 			return false, err
 		}
-		if d := Digest(last.Selected); d != digest {
+		if d := Digest(selected); d != digest {
 			digest = d
 			since = time.Now()
 		}
@@ -119,12 +121,12 @@ func (w Wait) Until(
 	var end *poll.Error
 	switch {
 	case err == nil:
-		return lastView, last.Selected, nil
+		return lastView, selected, nil
 	case errors.As(err, &end):
-		last.Elapsed = end.Elapsed
-		last.LastError = end.Last
-		last.Cause = end.Cause
-		return View{}, nil, &last
+		timeoutErr.Elapsed = end.Elapsed
+		timeoutErr.LastError = end.Last
+		timeoutErr.Cause = end.Cause
+		return View{}, nil, &timeoutErr
 	default:
 		return View{}, nil, err
 	}

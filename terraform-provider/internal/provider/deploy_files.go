@@ -8,6 +8,7 @@ import (
 	"regexp"
 	"strings"
 
+	"github.com/hashicorp/terraform-plugin-framework/diag"
 	"github.com/hashicorp/terraform-plugin-framework/path"
 	"github.com/hashicorp/terraform-plugin-framework/resource"
 	"github.com/hashicorp/terraform-plugin-framework/types"
@@ -55,25 +56,33 @@ func (*deployResource) ModifyPlan(ctx context.Context, req resource.ModifyPlanRe
 		return
 	}
 
-	id := types.StringUnknown()
-	filesKnown := known(plan.FilesDir) && known(plan.KeyFile) && known(plan.Service)
-	if plan.FilesDir.IsNull() || filesKnown {
-		// The ID does not depend on the name of the release, so a placeholder will do. Without
-		// files_dir, the ID is null.
-		request := session.DeployRequest{Service: plan.Service.ValueString(), Release: "any"}
-		presentID, err := plan.addFiles(&request)
-		switch {
-		case errors.Is(err, fs.ErrNotExist):
-			// The apply may create the folder or the key, so the ID stays unknown.
-			resp.Diagnostics.AddWarning(fmt.Sprintf("The files of %q are not known yet", request.Service),
-				explain(err)+"\n\nThe apply fails unless this path exists by then.")
-		case err != nil:
-			addError(&resp.Diagnostics, "The files cannot be deployed", err)
-		default:
-			id = presentID
-		}
-	}
+	id := plan.planFilesID(&resp.Diagnostics)
 	resp.Diagnostics.Append(resp.Plan.SetAttribute(ctx, path.Root("files_id"), id)...)
+}
+
+// planFilesID returns the ID of the files: null without files_dir, and unknown if they cannot be
+// read yet.
+func (m deployModel) planFilesID(diags *diag.Diagnostics) types.String {
+	if m.FilesDir.IsNull() {
+		return types.StringNull()
+	}
+	if !known(m.FilesDir) || !known(m.KeyFile) || !known(m.Service) {
+		return types.StringUnknown()
+	}
+
+	// The ID does not depend on the name of the release, so a placeholder will do.
+	request := session.DeployRequest{Service: m.Service.ValueString(), Release: "any"}
+	id, err := m.addFiles(&request)
+	if errors.Is(err, fs.ErrNotExist) { // the apply may still create the folder or the key
+		diags.AddWarning(fmt.Sprintf("The files of %q are not known yet", request.Service),
+			explain(err)+"\n\nThe apply fails unless this path exists by then.")
+		return types.StringUnknown()
+	}
+	if err != nil {
+		addError(diags, "The files cannot be deployed", err)
+		return types.StringUnknown()
+	}
+	return id
 }
 
 // logText returns a paragraph about the log of a failed release, or "". A release with files can print

@@ -219,25 +219,34 @@ func (c *entryChange) writeValue(ctx context.Context, seen *entryObservation) ui
 		return rollout.Version
 	}
 
-	// If the value is unchanged, and the refresh saw a rollout, this update has only aborted that
-	// rollout. The members are back at the configured value, and a write would run all their
-	// handlers again. So skip the write if the entry still has the version in the state. The
-	// exception is Renew: a second resource with this key is probably being destroyed, and the
-	// write keeps it from deleting the entry.
-	onlyAborted := seen.Rollout != "" && c.plan.sameValue(c.state)
-	if onlyAborted && loadSharing(ctx, c.private, c.diags) != session.Renew {
-		reading, cancel := operation(ctx, c.timeout)
-		defer cancel()
-		entry, _, err := c.agent.Entry(reading, c.write.Key)
-		if err != nil {
-			addError(c.diags, "The entry could not be read", err)
-			return 0
-		}
-		if c.state.Version.Equal(types.Int64Value(int64(entry.Version))) { //nolint:gosec // below 2^53
-			return entry.Version
-		}
+	onlyAbortedRollout := seen.Rollout != "" && c.plan.sameValue(c.state)
+	if onlyAbortedRollout {
+		return c.writeAfterAbort(ctx)
+	}
+	return c.put(ctx, c.write, c.timeout, c.diags)
+}
+
+// writeAfterAbort is writeValue for an update that has aborted a rollout, and has no new value. The
+// members are back at the configured value. A write would run all their handlers again, so it is
+// made only if necessary.
+func (c *entryChange) writeAfterAbort(ctx context.Context) uint64 {
+	// If a second resource with this key is being destroyed, the write keeps it from deleting the
+	// entry.
+	if loadSharing(ctx, c.private, c.diags) == session.Renew {
+		return c.put(ctx, c.write, c.timeout, c.diags)
 	}
 
+	reading, cancel := operation(ctx, c.timeout)
+	defer cancel()
+	entry, _, err := c.agent.Entry(reading, c.write.Key)
+	if err != nil {
+		addError(c.diags, "The entry could not be read", err)
+		return 0
+	}
+	unchanged := c.state.Version.Equal(types.Int64Value(int64(entry.Version))) //nolint:gosec // below 2^53
+	if unchanged {
+		return entry.Version
+	}
 	return c.put(ctx, c.write, c.timeout, c.diags)
 }
 
@@ -296,29 +305,35 @@ func (c *entryChange) endOtherRollout(ctx context.Context, plannedID string) boo
 	if c.secret {
 		concealRollout(&rollout)
 	}
-	notes := rolloutMembers(rollout)
+	addWarnings(c.diags, fmt.Sprintf("Warnings of the aborted rollout of %q", c.write.Key), rollout.Warnings)
+
+	if err == nil {
+		err = c.checkRolledBack(rollout)
+	}
+	if err != nil {
+		c.diags.AddError("Members may run another value than the configuration", explain(err)+
+			"\n\nFor details, run `gossip rollout status "+c.write.Key+"`. Then apply again.")
+		return false
+	}
+	c.diags.AddWarning(fmt.Sprintf("A rollout of %q was aborted", c.write.Key),
+		explain(errors.New("rollout "+rollout.ID+" had another value than the configuration"+rolloutMembers(rollout))))
+	return true
+}
+
+// checkRolledBack returns an error unless an aborted rollout has returned to the earlier value.
+// Unhealthy members are accepted only if this apply has a new value, which could repair them.
+func (c *entryChange) checkRolledBack(rollout api.Rollout) error {
+	if rollout.State != api.RolloutRolledBack {
+		return fmt.Errorf("rollout %s is %s: %s%s", rollout.ID, rollout.State, rollout.Reason, rolloutMembers(rollout))
+	}
+
 	unhealthy := slices.ContainsFunc(rollout.Members, func(m api.RolloutMember) bool {
 		return m.Phase == api.PhaseReturnFailed
 	})
-	addWarnings(c.diags, fmt.Sprintf("Warnings of the aborted rollout of %q", c.write.Key), rollout.Warnings)
-
-	switch {
-	case err != nil:
-		// The abort or the wait has failed; it is reported below.
-	case rollout.State != api.RolloutRolledBack:
-		err = fmt.Errorf("rollout %s is %s: %s%s", rollout.ID, rollout.State, rollout.Reason, notes)
-	case unhealthy && c.plan.sameValue(c.state):
-		// Members are unhealthy after the rollback, and this apply has no new value that could
-		// repair them.
-		err = fmt.Errorf("rollout %s was aborted, but members are not healthy:%s", rollout.ID, notes)
-	default:
-		c.diags.AddWarning(fmt.Sprintf("A rollout of %q was aborted", c.write.Key),
-			explain(errors.New("rollout "+rollout.ID+" had another value than the configuration"+notes)))
-		return true
+	if unhealthy && c.plan.sameValue(c.state) {
+		return fmt.Errorf("rollout %s was aborted, but members are not healthy:%s", rollout.ID, rolloutMembers(rollout))
 	}
-	c.diags.AddError("Members may run another value than the configuration", explain(err)+
-		"\n\nFor details, run `gossip rollout status "+c.write.Key+"`. Then apply again.")
-	return false
+	return nil
 }
 
 // abortOther aborts an unfinished rollout, and returns it. The result has no ID if there is nothing

@@ -205,17 +205,10 @@ func (c *entryChange) rollOut(ctx context.Context) api.Rollout {
 		rollout, err = c.agent.FollowRollout(following, rollout)
 	}
 
-	// If the wait has ended early, name the cause.
-	switch {
-	case ctx.Err() != nil && err != nil:
+	if err != nil && ctx.Err() != nil {
 		err = errors.New("the run was interrupted")
-	case errors.Is(err, context.DeadlineExceeded) && rollout.NoDriver:
-		err = nil // no agent continues the paused rollout, so report its state below
-	case errors.Is(err, context.DeadlineExceeded) && rollout.NeedsApproval:
-		err = fmt.Errorf("wave %d was not approved within the timeout; to approve it, run `gossip rollout resume %s`",
-			rollout.Wave, rollout.ID)
-	case errors.Is(err, context.DeadlineExceeded) && rollout.ID != "":
-		err = fmt.Errorf("%d of %d members were updated within the timeout", rollout.Updated, rollout.Total)
+	} else if errors.Is(err, context.DeadlineExceeded) {
+		err = describeRolloutTimeout(rollout, err)
 	}
 
 	if c.secret {
@@ -237,6 +230,21 @@ func (c *entryChange) rollOut(ctx context.Context) api.Rollout {
 			"the value was promoted, and %d of %d members were updated:%s", rollout.Updated, rollout.Total, notes)))
 	}
 	return rollout
+}
+
+// describeRolloutTimeout returns an error that says how far a rollout had come when the wait for it
+// timed out. It returns nil if no agent continues the rollout, because its state is then the result.
+func describeRolloutTimeout(rollout api.Rollout, timeoutErr error) error {
+	switch {
+	case rollout.NoDriver:
+		return nil
+	case rollout.NeedsApproval:
+		return fmt.Errorf("wave %d was not approved within the timeout; to approve it, run `gossip rollout resume %s`",
+			rollout.Wave, rollout.ID)
+	case rollout.ID != "":
+		return fmt.Errorf("%d of %d members were updated within the timeout", rollout.Updated, rollout.Total)
+	}
+	return timeoutErr
 }
 
 // rolloutFailure describes a rollout that has stopped without a promotion.

@@ -268,18 +268,21 @@ func (m *gateModel) fireForReceipts(ctx context.Context, sh *shared, timeout tim
 	waiting := event
 	waiting.Wait = min(duration(m.Timeout, defaultGateTimeout), api.MaxReceiptWait)
 	node, receipts, err := waiting.send(ctx, timeout, sh.agent.Fire)
+	if !known(m.Query) {
+		return node, receipts, err // the gate depends on the receipts, so each error counts
+	}
 
+	// A Serf agent has fired nothing. Fire the event without waiting for receipts.
+	if errors.Is(err, session.ErrUnsupported) {
+		return sh.fire(ctx, timeout, event, nil)
+	}
+
+	// The event may have restarted the agent before it could answer. The query will show whether
+	// the event has arrived.
 	failure, ok := errors.AsType[*session.Error](err)
 	mayBeFired := ok && !failure.NotSent() && !failure.Refused()
-	switch {
-	case !known(m.Query):
-		// The gate depends on the receipts, so each error counts.
-	case errors.Is(err, session.ErrUnsupported):
-		// A Serf agent has fired nothing. Fire the event without waiting for receipts.
-		return sh.fire(ctx, timeout, event, nil)
-	case mayBeFired && ctx.Err() == nil:
-		// The agent may have restarted. The query shows whether the event has arrived.
-		err = nil
+	if mayBeFired && ctx.Err() == nil {
+		return node, receipts, nil
 	}
 	return node, receipts, err
 }

@@ -132,7 +132,8 @@ func (e *earlierError) Permanent() bool { return e.final }
 // pollEarlier reads the checks of the earlier waves; with end, it asks for a fresh run. It returns
 // an [*earlierError] if a wave has too few healthy members. Members that have left are not
 // required.
-func (g *serviceGate) pollEarlier(ctx context.Context, view membership.View, end bool) (failure error) {
+func (g *serviceGate) pollEarlier(ctx context.Context, view membership.View, end bool) error {
+	var temporaryErr error // of a wave that can still recover; a final error takes precedence
 	for _, w := range g.earlier {
 		g.left = append(g.left, w.dropLeft(view)...)
 		names := w.names(anyMember)
@@ -154,17 +155,16 @@ func (g *serviceGate) pollEarlier(ctx context.Context, view membership.View, end
 			continue
 		}
 
-		// Too few members are healthy. A broken member, whose checks became worse while it was
-		// watched, never counts again. If the rest cannot suffice even after a recovery, the error
-		// is final.
+		// Too few members are healthy. A member whose checks became worse during the watch is
+		// broken, and never counts again. Any other member may recover.
 		result.secret = g.secret
 		notBroken := len(names) - len(w.names(isBroken))
 		if notBroken < w.Required {
 			return &earlierError{result: result, final: true}
 		}
-		failure = &earlierError{result: result}
+		temporaryErr = &earlierError{result: result}
 	}
-	return failure
+	return temporaryErr
 }
 
 // recordBaselines records the checks of the selected members before the event, as their baselines.
@@ -380,16 +380,7 @@ func (g *serviceGate) finish(ctx context.Context, approved []string, diags *diag
 		}
 	}
 
-	// Each member keeps its baseline until it learns that it has passed, so that a failed
-	// deployment does not excuse the next attempt. Send that to the approved members. Take it back
-	// from members of earlier waves whose checks have become worse since.
-	ctx, cancel := context.WithTimeout(ctx, poll.MinTry)
-	defer cancel()
-	silent := g.own.sendResult(ctx, g.sh.agent, api.GateAccept, approved)
-	for _, w := range g.earlier {
-		silent = append(silent, w.sendResult(ctx, g.sh.agent, api.GateReject, w.names(isBroken))...)
-	}
-
+	silent := g.sendResults(ctx, approved)
 	warn("Members did not get the result of the gate",
 		"the next gate may compare the checks of these members with another baseline: %s", silent)
 	statusOnly := g.own.names(func(m *watchedMember) bool { return m.StatusOnly })
@@ -399,17 +390,38 @@ func (g *serviceGate) finish(ctx context.Context, approved []string, diags *diag
 	warn("Members of earlier waves were not watched",
 		"these members have left the cluster: %s", slices.Sorted(slices.Values(g.left)))
 
-	// The attribute has the approved members, which later waves continue to watch.
 	var excused []string
-	passed := wave{Service: g.own.Service, Members: map[string]*watchedMember{}}
 	for _, name := range approved {
-		passed.Members[name] = g.own.Members[name]
 		for _, fault := range g.own.Members[name].excused {
 			excused = append(excused, fmt.Sprintf("%s (%s)", name, fault.Check))
 		}
 	}
 	warn("Checks have warnings", "these checks did not pass before the event either, so the gate accepts them: %s", excused)
 
+	return g.baselineAttribute(approved)
+}
+
+// sendResults tells the approved members that they have passed, and the broken members of earlier
+// waves that they have failed after all. It returns the members that did not get the message.
+//
+// A member keeps its baseline until it has passed. Otherwise the checks that a failed deployment
+// has broken would be excused in the next attempt.
+func (g *serviceGate) sendResults(ctx context.Context, approved []string) (silent []string) {
+	ctx, cancel := context.WithTimeout(ctx, poll.MinTry)
+	defer cancel()
+	silent = g.own.sendResult(ctx, g.sh.agent, api.GateAccept, approved)
+	for _, w := range g.earlier {
+		silent = append(silent, w.sendResult(ctx, g.sh.agent, api.GateReject, w.names(isBroken))...)
+	}
+	return silent
+}
+
+// baselineAttribute encodes the approved members, so that later waves can continue to watch them.
+func (g *serviceGate) baselineAttribute(approved []string) types.String {
+	passed := wave{Service: g.own.Service, Members: map[string]*watchedMember{}}
+	for _, name := range approved {
+		passed.Members[name] = g.own.Members[name]
+	}
 	passed.Required = min(g.own.Required, len(approved))
 	text, _ := json.Marshal(passed) // has only texts and numbers
 	return types.StringValue(string(text))

@@ -114,21 +114,22 @@ func (w *watchedMember) observe(
 		stage = gate.Changed
 	}
 	verdict := w.Baseline.Judge(answer.Instances, stage)
-	w.fault = ""
+	w.recordVerdict(verdict, answer.Instances)
+
+	if w.phase == verifying && w.fault == "" { // the member has passed, so its watch begins
+		w.phase = watching
+		w.since = now
+	}
+	// Before the watch begins, a check that has become worse may still recover.
+	if w.phase != verifying && verdict.Worse != nil {
+		w.handleWorseCheck(verdict, answer.Instances)
+	}
+}
+
+// recordVerdict stores the result of comparing the checks of the instances with the baseline.
+func (w *watchedMember) recordVerdict(verdict gate.Verdict, instances []gate.Instance) {
 	w.excused = verdict.Excused
-
-	// If the extra run of a worsened check was due, this answer has its result. That second chance
-	// stays used up until the member passes again.
-	retried := w.retryDue || w.retried
-	w.retried = retried && verdict.Err() != nil
-	w.retryDue = false
-
-	// A standby has a critical check that the user ignores, such as a check of the role.
-	w.standby = slices.ContainsFunc(answer.Instances, func(i gate.Instance) bool {
-		return slices.ContainsFunc(i.Checks, func(c gate.Check) bool {
-			return c.Is(w.Baseline.Ignore) && c.Status == service.Critical
-		})
-	})
+	w.standby = hasIgnoredCritical(instances, w.Baseline.Ignore)
 
 	switch {
 	case verdict.Err() != nil:
@@ -136,20 +137,37 @@ func (w *watchedMember) observe(
 	case verdict.Critical() != nil:
 		// The check is no worse than before, but nothing shows that the release works there.
 		w.fault = verdict.Critical().Error() + "; it was critical before, too (see ignore_checks)"
-	case w.phase == verifying:
-		// The member has passed, so its watch begins.
-		w.phase = watching
-		w.since = now
+	default:
+		w.fault = ""
 	}
 
-	// Decide about a check that has become worse during the watch.
+	// A check that becomes worse during the watch gets one retry. A member that passes earns a new
+	// one.
+	if verdict.Err() == nil {
+		w.retried = false
+	} else if w.retryDue { // this verdict is the result of the retry
+		w.retried = true
+	}
+	w.retryDue = false
+}
+
+// hasIgnoredCritical reports whether a check that the user ignores is critical, as the check of the
+// role is on a standby.
+func hasIgnoredCritical(instances []gate.Instance, ignore []string) bool {
+	return slices.ContainsFunc(instances, func(i gate.Instance) bool {
+		return slices.ContainsFunc(i.Checks, func(c gate.Check) bool {
+			return c.Is(ignore) && c.Status == service.Critical
+		})
+	})
+}
+
+// handleWorseCheck decides what follows when a check has become worse during the watch.
+func (w *watchedMember) handleWorseCheck(verdict gate.Verdict, instances []gate.Instance) {
 	switch {
-	case verdict.Worse == nil, w.phase == verifying:
-		// There is none, or the watch has not begun and the check may still recover.
 	case w.StatusOnly:
 		// The status may be a late result of the restart, so verify the member again.
 		w.phase = verifying
-	case !w.retried && canRun(answer.Instances, verdict.Worse):
+	case !w.retried && canRun(instances, verdict.Worse):
 		// Give the check its second chance.
 		w.retryDue = true
 	default:
@@ -268,25 +286,28 @@ func (w *wave) faults(now time.Time, view membership.View, names []string, watch
 	for _, name := range names {
 		m := w.Members[name]
 		member, _ := view.Member(name)
-		why := m.fault
-		if m.phase != broken && member.Status == membership.Alive {
-			// If the member is out of traffic, report that. But do not report it for merely being
-			// critical if an ignored check is critical (standby), or if why has a fault already.
-			acceptCritical := m.standby || why != ""
-			why = cmp.Or(outOfTraffic(member, w.Service, acceptCritical), why)
-		}
-
-		if why != "" && m.phase == watching {
-			m.since = now
-		}
-		if why == "" && now.Sub(m.since) < watch {
-			why = fmt.Sprintf("%s has not been healthy for %v yet", w.Service, watch)
-		}
-		if why != "" {
+		if why := m.whyNotServing(member, w.Service); why != "" {
 			faults[name] = why
+			if m.phase == watching {
+				m.since = now
+			}
+		} else if now.Sub(m.since) < watch {
+			faults[name] = fmt.Sprintf("%s has not been healthy for %v yet", w.Service, watch)
 		}
 	}
 	return faults
+}
+
+// whyNotServing returns why the member is out of traffic, or else its fault, or "".
+func (w *watchedMember) whyNotServing(member membership.Member, serviceName string) string {
+	if w.phase == broken || member.Status != membership.Alive {
+		return w.fault
+	}
+
+	// A standby is meant to be critical. For a member with a fault, that fault is reported in place
+	// of the critical status.
+	acceptCritical := w.standby || w.fault != ""
+	return cmp.Or(outOfTraffic(member, serviceName, acceptCritical), w.fault)
 }
 
 // names returns the sorted names of the members that meet a condition.

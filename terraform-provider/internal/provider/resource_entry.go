@@ -138,9 +138,9 @@ func (r *entryResource) ModifyPlan(ctx context.Context, req resource.ModifyPlanR
 
 	if req.Plan.Raw.IsNull() { // the resource is destroyed
 		r.planRemoval(ctx, resp, &state)
-		// Normally only a detected rename causes the warning that the entry may be deleted. But the
-		// detection misses a new resource in another provider block, so with a rollout, always
-		// warn.
+		// planRemoval warns if this destroy is part of a rename, but it cannot see a new resource
+		// in another provider block. An entry with the block rollout must not vanish unannounced,
+		// so its destroy always gets the warning.
 		if known(state.Rollout) && !state.stays {
 			state.asset().report(&resp.Diagnostics)
 		}

@@ -178,7 +178,7 @@ func (r *eventResource) Create(ctx context.Context, req resource.CreateRequest, 
 		resp.Diagnostics.Append(plan.Wait.As(ctx, wait, objectOptions)...)
 	}
 	secret := !config.PayloadWO.IsNull()
-	var gate *gateModel // nil without the argument; all methods below but wait accept nil
+	var gate *gateModel // nil without the argument; only gate.wait needs a gate that is not nil
 	if known(plan.Gate) {
 		gate = &gateModel{}
 		resp.Diagnostics.Append(plan.Gate.As(ctx, gate, objectOptions)...)
@@ -214,20 +214,7 @@ func (r *eventResource) Create(ctx context.Context, req resource.CreateRequest, 
 		}
 	}
 
-	// Record who fired the event and when, and the result on each member.
-	plan.FiredAt = types.StringValue(time.Now().UTC().Format(time.RFC3339))
-	plan.FiredBy = types.StringValue(node)
-	plan.LamportTime = types.Int64Null()
-	if wait != nil {
-		plan.LamportTime = types.Int64Value(int64(receipts.LTime)) //nolint:gosec // a logical clock stays far below 2^63
-	}
-	outcomes := map[string]string{}
-	for _, receipt := range receipts.Receipts {
-		outcomes[receipt.Node] = receipt.Status
-	}
-	var diags diag.Diagnostics
-	plan.Receipts, diags = types.MapValueFrom(ctx, types.StringType, outcomes)
-	resp.Diagnostics.Append(diags...)
+	plan.recordFiring(ctx, node, receipts, &resp.Diagnostics)
 
 	// Wait until enough members pass the gate.
 	approved := []string{}
@@ -241,6 +228,7 @@ func (r *eventResource) Create(ctx context.Context, req resource.CreateRequest, 
 				explain(err)+"\n\nThe next apply fires the event and repeats the query.")
 		}
 	}
+	var diags diag.Diagnostics
 	plan.Approved, diags = types.ListValueFrom(ctx, types.StringType, approved)
 	resp.Diagnostics.Append(diags...)
 
@@ -248,6 +236,27 @@ func (r *eventResource) Create(ctx context.Context, req resource.CreateRequest, 
 		plan.OnDestroy = types.ObjectNull(plan.OnDestroy.AttributeTypes(ctx))
 	}
 	resp.Diagnostics.Append(resp.State.Set(ctx, &plan)...)
+}
+
+// recordFiring sets the attributes that say which agent has fired the event and when, and the
+// result on each member.
+func (m *eventModel) recordFiring(
+	ctx context.Context, node string, receipts api.EventReceiptsResponse, diags *diag.Diagnostics,
+) {
+	m.FiredAt = types.StringValue(time.Now().UTC().Format(time.RFC3339))
+	m.FiredBy = types.StringValue(node)
+	m.LamportTime = types.Int64Null()
+	if known(m.Wait) {
+		m.LamportTime = types.Int64Value(int64(receipts.LTime)) //nolint:gosec // a logical clock stays far below 2^63
+	}
+
+	outcomes := map[string]string{}
+	for _, receipt := range receipts.Receipts {
+		outcomes[receipt.Node] = receipt.Status
+	}
+	var problems diag.Diagnostics
+	m.Receipts, problems = types.MapValueFrom(ctx, types.StringType, outcomes)
+	diags.Append(problems...)
 }
 
 // Delete fires the event of on_destroy, if any.

@@ -194,32 +194,33 @@ func (r *externalServiceResource) register(
 		"meta":    meta,
 		"weights": map[string]int64{"passing": plan.weight(), "warning": plan.weight()},
 	})
+	if err != nil {
+		addError(diags, "The external service could not be registered", err)
+		return
+	}
 
-	// Two definitions in the cluster are no surprise: the planned one, and for an update the one in
-	// the state. The callback below checks for others, just before the registration.
+	// The cluster may have the planned definition already. In an update, it may also have the one
+	// in the state. checkCluster reports any other definition, just before the registration.
 	var warnings diag.Diagnostics
 	expected := plan.expectation(&warnings)
 	expected.create = saved.Raw.IsNull()
 	if !expected.create {
 		expected.values = append(expected.values, state.definition())
 	}
-
-	if err == nil {
-		request := api.ExternalRegisterRequest{Node: plan.Node.ValueString(), Definition: definition}
-		err = r.agent.RegisterExternal(ctx, plan.id(), request, func() error {
-			view, err := r.agent.View(ctx)
-			if err != nil {
-				return err
-			}
-			present := plan // a copy, which gets the values of the cluster
-			if found := present.refreshFromView(ctx, view, diags); !found {
-				return expected.check()
-			}
-			return expected.check(present.definition())
-		})
+	checkCluster := func() error {
+		view, err := r.agent.View(ctx)
+		if err != nil {
+			return err
+		}
+		present := plan // a copy, which gets the values of the cluster
+		if found := present.refreshFromView(ctx, view, diags); !found {
+			return expected.check() // in an update, this warns that the service was deleted
+		}
+		return expected.check(present.definition())
 	}
 
-	if err != nil {
+	request := api.ExternalRegisterRequest{Node: plan.Node.ValueString(), Definition: definition}
+	if err := r.agent.RegisterExternal(ctx, plan.id(), request, checkCluster); err != nil {
 		addError(diags, "The external service could not be registered", err)
 		return
 	}

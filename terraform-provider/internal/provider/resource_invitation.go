@@ -212,7 +212,7 @@ func (r *invitationResource) ImportState(ctx context.Context, req resource.Impor
 
 	seeds, diags := types.ListValueFrom(ctx, types.StringType, read.Seeds)
 	resp.Diagnostics.Append(diags...)
-	state := invitationModel{
+	fromFile := invitationModel{
 		Cluster:    types.StringValue(read.Cluster),
 		Seeds:      seeds,
 		Key:        types.StringValue(base64.StdEncoding.EncodeToString(read.Key)),
@@ -221,10 +221,10 @@ func (r *invitationResource) ImportState(ctx context.Context, req resource.Impor
 		Imported:   types.BoolValue(true),
 	}
 
-	// Compute the key ID. The text stays that of the file, because the arguments are equal.
-	imported := state
-	imported.update(&state, &resp.Diagnostics)
-	resp.Diagnostics.Append(resp.State.Set(ctx, &imported)...)
+	// An update without any change adds the key ID, and keeps the text of the file.
+	state := fromFile
+	state.update(&fromFile, &resp.Diagnostics)
+	resp.Diagnostics.Append(resp.State.Set(ctx, &state)...)
 }
 
 // readInvitation returns the invitation in a file, and its text without white space.

@@ -266,32 +266,37 @@ func (r *joinResource) Read(ctx context.Context, req resource.ReadRequest, resp 
 		return
 	}
 
-	importing := state.Joined.IsNull()
-	var (
-		failure *session.Error
-		wrong   *session.WrongNodeError
-	)
-	switch {
-	case errors.As(err, &wrong), session.Unreachable(err) && importing:
-		// A warning is not enough in two cases. The address leads to the wrong node, although the
-		// node in the state still exists. Or an import cannot reach the agent, and has no state to
-		// keep.
-		addError(&resp.Diagnostics, "The members could not be read", err)
-	case err == nil:
-		state.Joined = types.BoolValue(view.Joined())
-		state.completeImport(view)
-		saveMembers(ctx, resp.Private, view, &resp.Diagnostics)
-		// An apply that ends during a rename leaves two resources for this agent. Record that case.
-		sharing := r.agent.JoinObject().Read(ctx)
-		saveSharing(ctx, resp.Private, sharing, &resp.Diagnostics)
-		resp.Diagnostics.Append(resp.State.Set(ctx, &state)...)
-	case ctx.Err() == nil && errors.As(err, &failure) && !failure.Refused():
-		// The agent was not reached, and the run was not interrupted.
-		resp.Diagnostics.AddWarning("The members could not be read", explain(err)+" Terraform "+
-			"keeps the last known state.")
-	default:
-		addError(&resp.Diagnostics, "The members could not be read", err)
+	if err != nil {
+		importing := state.Joined.IsNull()
+		if mayKeepJoinState(ctx, err, importing) {
+			resp.Diagnostics.AddWarning("The members could not be read", explain(err)+" Terraform "+
+				"keeps the last known state.")
+		} else {
+			addError(&resp.Diagnostics, "The members could not be read", err)
+		}
+		return
 	}
+
+	state.Joined = types.BoolValue(view.Joined())
+	state.completeImport(view)
+	saveMembers(ctx, resp.Private, view, &resp.Diagnostics)
+	// An apply that ends during a rename leaves two resources for this agent. Record that case.
+	sharing := r.agent.JoinObject().Read(ctx)
+	saveSharing(ctx, resp.Private, sharing, &resp.Diagnostics)
+	resp.Diagnostics.Append(resp.State.Set(ctx, &state)...)
+}
+
+// mayKeepJoinState reports whether a refresh that has failed with err may go on with the last known
+// state. It may if the agent was merely not reached, and the run was not interrupted.
+func mayKeepJoinState(ctx context.Context, err error, importing bool) bool {
+	if _, wrongNode := errors.AsType[*session.WrongNodeError](err); wrongNode {
+		return false
+	}
+	if session.Unreachable(err) && importing {
+		return false // an import has no state to keep
+	}
+	failure, ok := errors.AsType[*session.Error](err)
+	return ctx.Err() == nil && ok && !failure.Refused()
 }
 
 // completeImport completes the state after an import, so that Terraform can generate a

@@ -223,42 +223,55 @@ func (r *keyResource) Create(ctx context.Context, req resource.CreateRequest, re
 	defer cancel()
 	plan.KeyID = types.StringValue(id)
 	plan.Complete = types.BoolValue(true)
-	leftBehind := false // the installation has failed, and could not be undone
-	adopted := false    // the key existed before, and destroying this resource would remove it
-	// After a successful Take, no resource that this run destroys removes the key.
-	r.agent.KeyObject(id).Take(func() bool {
-		var before membership.View
-		existed, primary, err := r.agent.HasKey(ctx, id)
-		adopted = existed && !primary // destroying never removes a primary key
-		if err == nil {
-			before, err = r.agent.View(ctx)
-		}
-		if err != nil {
-			addError(&resp.Diagnostics, "The key could not be installed on all nodes", err)
-			return false
-		}
 
-		err = r.agent.InstallKey(ctx, key)
-		plan.setComplete(err, &resp.Diagnostics)
-		if resp.Diagnostics.HasError() && !existed {
-			undone := r.undoInstall(ctx, id, key, before, &resp.Diagnostics)
-			leftBehind = !undone
-		}
+	// After a successful Take, no resource that this run destroys removes the key.
+	var outcome keyInstallation
+	r.agent.KeyObject(id).Take(func() bool {
+		outcome = r.installOrUndo(ctx, &plan, key, &resp.Diagnostics)
 		return !resp.Diagnostics.HasError()
 	})
 
 	switch {
-	case leftBehind: // Terraform saves it as tainted, so the next apply removes it
+	case outcome.leftBehind: // Terraform saves it as tainted, so the next apply removes it
 		plan.Complete = types.BoolValue(false)
 	case resp.Diagnostics.HasError():
 		return // nothing is saved: the key is gone, or it existed before and must stay
-	case adopted && !r.agent.KeyObject(id).HandedOver(ctx):
+	case outcome.adopted && !r.agent.KeyObject(id).HandedOver(ctx):
 		// This is no rename: no other resource of this run releases the key.
 		resp.Diagnostics.AddWarning(fmt.Sprintf("The key %s was installed already", id), "Destroying this resource removes it "+
 			"from all nodes. If another configuration manages it, remove the resource from one of them with `terraform state rm`.")
 	}
 	resp.Diagnostics.Append(resp.State.Set(ctx, &plan)...)
 	resp.Diagnostics.Append(resp.Identity.Set(ctx, keyIdentity{plan.KeyID})...)
+}
+
+// keyInstallation has the special outcomes of installing the key of a new resource.
+type keyInstallation struct {
+	leftBehind bool // the installation has failed, and could not be undone
+	adopted    bool // the key existed before, and destroying this resource would remove it
+}
+
+// installOrUndo installs the key on all nodes, and updates plan.Complete. If that fails, it adds an
+// error to diags, and removes the key again, unless it existed before.
+func (r *keyResource) installOrUndo(ctx context.Context, plan *keyModel, key string, diags *diag.Diagnostics) keyInstallation {
+	id := plan.KeyID.ValueString()
+	var before membership.View
+	existed, primary, err := r.agent.HasKey(ctx, id)
+	if err == nil {
+		before, err = r.agent.View(ctx)
+	}
+	if err != nil {
+		addError(diags, "The key could not be installed on all nodes", err)
+		return keyInstallation{}
+	}
+
+	err = r.agent.InstallKey(ctx, key)
+	plan.setComplete(err, diags)
+	if diags.HasError() && !existed {
+		undone := r.undoInstall(ctx, id, key, before, diags)
+		return keyInstallation{leftBehind: !undone}
+	}
+	return keyInstallation{adopted: existed && !primary} // destroying never removes a primary key
 }
 
 // undoTimeout is the time limit for removing a key after a failed installation.

@@ -252,23 +252,22 @@ func (r *tagsResource) Read(ctx context.Context, req resource.ReadRequest, resp 
 		return
 	}
 
-	// Null elements set no tag. They stay in the state, as the configuration has them.
 	present := map[string]types.String{}
-	for key, value := range state.Tags.Elements() {
-		if value.IsNull() {
-			present[key] = types.StringNull()
-		}
-	}
-	allGone := len(o.Set) > 0
 	for key := range o.Set {
 		if value, ok := tags[key]; ok {
-			allGone = false
 			present[key] = types.StringValue(value)
 		}
 	}
-	if allGone {
+	if len(o.Set) > 0 && len(present) == 0 {
 		resp.State.RemoveResource(ctx)
 		return
+	}
+
+	// Null elements set no tag. They stay in the state, as the configuration has them.
+	for key, value := range state.Tags.Elements() {
+		if _, found := present[key]; !found && value.IsNull() {
+			present[key] = types.StringNull()
+		}
 	}
 
 	// A tag that another resource also owns is reported as missing. If this resource remains, the next
@@ -327,8 +326,9 @@ func (r *tagsResource) apply(
 		addError(diags, "The tags could not be changed", err)
 	}
 	warnRemaining(cmp.Or(node, "The agent"), result.Remaining, diags)
-	if node == "" {
-		return // the change was not made
+	mayHaveChanged := node != "" // even after an error
+	if !mayHaveChanged {
+		return
 	}
 
 	for _, key := range result.Restored {

@@ -73,19 +73,9 @@ func (a *Agent) WriteEntry(ctx context.Context, write api.KVWrite) (resp api.KVW
 func (a *Agent) takeEntry(ctx context.Context, write api.KVWrite, change func(api.KVWrite) (keep bool)) error {
 	o := a.EntryObject(write.Key)
 
-	occupied := false // the entry exists, although the write requires that it does not
-	mustBeNew := write.If != nil && *write.If == 0
-	if mustBeNew {
-		entry, exists, err := a.Entry(ctx, write.Key)
-		if err != nil {
-			return err
-		}
-		if exists && entry.Protected && bytes.Equal(entry.Value, write.Value) {
-			// Destroying a resource leaves a protected entry behind. The new resource adopts it.
-			write.If = &entry.Version
-		} else {
-			occupied = exists
-		}
+	occupied, err := a.checkOccupied(ctx, &write)
+	if err != nil {
+		return err
 	}
 	if occupied {
 		// This may be a rename, so wait briefly for Terraform to begin destroying the old resource.
@@ -110,6 +100,27 @@ func (a *Agent) takeEntry(ctx context.Context, write api.KVWrite, change func(ap
 		return keep
 	})
 	return nil
+}
+
+// checkOccupied reports whether the entry exists, although the write requires that it does not.
+//
+// Destroying a resource leaves a protected entry behind. If such an entry has the value of the
+// write, it does not count: checkOccupied changes write.If, so that the new resource adopts it.
+func (a *Agent) checkOccupied(ctx context.Context, write *api.KVWrite) (bool, error) {
+	mustBeNew := write.If != nil && *write.If == 0
+	if !mustBeNew {
+		return false, nil
+	}
+
+	entry, exists, err := a.Entry(ctx, write.Key)
+	if err != nil || !exists {
+		return false, err
+	}
+	if entry.Protected && bytes.Equal(entry.Value, write.Value) {
+		write.If = &entry.Version
+		return false, nil
+	}
+	return true, nil
 }
 
 // DeleteEntry deletes an entry, unless another resource of this run writes it. The condition is that

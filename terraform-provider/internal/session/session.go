@@ -235,7 +235,7 @@ func (a *Agent) run(
 	}
 
 	pause := a.cfg.Retry.MinWait
-	var useful *Error // the last error that says more than "deadline exceeded"
+	var bestCause *Error // the error to report in place of a bare "deadline exceeded"
 	begin := time.Now()
 	for try := 0; ; try++ {
 		start := time.Now()
@@ -249,34 +249,14 @@ func (a *Agent) run(
 		failure := &Error{Op: op, Addr: addr, Err: err}
 		fields["error"] = err.Error()
 
-		// Some errors get more retries than Retry.Max. Some are also kept as useful, to be reported
-		// in place of a bare timeout.
-		hasRetries := try < a.cfg.Retry.Max
-		var (
-			nodes       *NodesError
-			risks       *KeyRisksError
-			unreachable unreachableError
-		)
-		switch {
-		case errors.As(err, &nodes):
-			// Responses to a key operation can be late or lost, so try for at least the timeout.
-			useful = failure
-			hasRetries = hasRetries || time.Since(begin) < a.cfg.Timeout
-		case errors.As(err, &risks):
-			useful = failure
-		case errors.As(err, &unreachable) && ctx.Err() == nil:
-			// Do not let the timeout of a connection replace an earlier cause. It may only be the
-			// deadline of ctx, which a connection can notice shortly before ctx does.
-			if useful == nil || !timedOut(err) {
-				useful = failure
-			}
-			untilDeadline := a.cfg.Retry.Max > 0 && ctx.Value(retryKey{}) != nil // see RetryUntilDeadline
-			hasRetries = hasRetries || untilDeadline
+		if explainsTimeout(ctx, err, bestCause) {
+			bestCause = failure
+		}
+		if bestCause != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
+			failure = bestCause
 		}
 
-		if useful != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
-			failure = useful
-		}
+		hasRetries := try < a.cfg.Retry.Max || a.getsExtraRetry(ctx, err, begin)
 		if ctx.Err() != nil || failure.Permanent() || !hasRetries || !mayRetry(failure) {
 			tflog.SubsystemDebug(ctx, "client", "request failed", fields)
 			return failure
@@ -286,11 +266,40 @@ func (a *Agent) run(
 		tflog.SubsystemDebug(ctx, "client", "request failed, retrying", fields)
 		select {
 		case <-ctx.Done():
-			return cmp.Or(useful, failure)
+			return cmp.Or(bestCause, failure)
 		case <-time.After(pause):
 		}
 		pause = min(2*pause, a.cfg.Retry.MaxWait)
 	}
+}
+
+// explainsTimeout reports whether err is the better error to report if the time runs out. earlier
+// is the best one so far, or nil.
+func explainsTimeout(ctx context.Context, err error, earlier *Error) bool {
+	_, nodesFailed := errors.AsType[*NodesError](err)
+	_, keyRisks := errors.AsType[*KeyRisksError](err)
+	if nodesFailed || keyRisks {
+		return true
+	}
+	if _, unreachable := errors.AsType[unreachableError](err); !unreachable || ctx.Err() != nil {
+		return false
+	}
+
+	// Do not let the timeout of a connection replace an earlier cause. It may only be the deadline
+	// of ctx, which a connection can notice shortly before ctx does.
+	return earlier == nil || !timedOut(err)
+}
+
+// getsExtraRetry reports whether an operation that has failed with err is repeated although it has
+// used up Retry.Max. begin is the time of its first try.
+func (a *Agent) getsExtraRetry(ctx context.Context, err error, begin time.Time) bool {
+	// Responses to a key operation can be late or lost, so try for at least the timeout.
+	if _, nodesFailed := errors.AsType[*NodesError](err); nodesFailed {
+		return time.Since(begin) < a.cfg.Timeout
+	}
+
+	_, unreachable := errors.AsType[unreachableError](err)
+	return unreachable && a.cfg.Retry.Max > 0 && ctx.Value(retryKey{}) != nil // see RetryUntilDeadline
 }
 
 func timedOut(err error) bool {

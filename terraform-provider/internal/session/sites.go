@@ -103,20 +103,24 @@ func skippedSites(ctx context.Context, c *client.Client, service string) (string
 		return "the failover rules are not known: " + err.Error(), nil
 	}
 
-	// The service's own rule takes precedence over the rule for all services.
-	for _, name := range []string{strings.ToLower(service), api.AnyService} {
-		i := slices.IndexFunc(list.Rules, func(r api.FailoverRule) bool { return r.Service == name })
-		if i < 0 {
-			continue
-		}
-
-		problem := describeUnreachable(list.Rules[i], sites)
-		if problem != "" || err != nil {
-			return problem, err
-		}
-		return describeUnexported(ctx, c, list.Rules[i], sites, service)
+	rule, found := failoverRuleOf(list.Rules, service)
+	if !found {
+		return "", err
 	}
-	return "", err
+	if problem := describeUnreachable(rule, sites); problem != "" || err != nil {
+		return problem, err
+	}
+	return describeUnexported(ctx, c, rule, sites, service)
+}
+
+// failoverRuleOf returns the service's own rule, or else the rule for all services.
+func failoverRuleOf(rules []api.FailoverRule, service string) (api.FailoverRule, bool) {
+	for _, name := range []string{strings.ToLower(service), api.AnyService} {
+		if i := slices.IndexFunc(rules, func(r api.FailoverRule) bool { return r.Service == name }); i >= 0 {
+			return rules[i], true
+		}
+	}
+	return api.FailoverRule{}, false
 }
 
 // describeUnexported describes a site of a rule that does not export a service, or returns "".

@@ -163,28 +163,19 @@ func (a *Agent) ChangeTags(
 			err = sendTags(ctx, c, next)
 		}
 
-		// If the change is rejected, the tags that were handed over to it have no owner. Delete or
-		// restore them, as their old resources would have done.
-		var conflict *tagowner.ConflictError
-		rejected := errors.As(err, &conflict) || (&Error{Err: err}).Refused()
-		if rejected {
-			noOthers := tagowner.Others{Wanted: func(string) bool { return false }}
-			undo, _ := change.Undo(others).Plan(now, noOthers) // releasing tags causes no conflicts
-			undoErr := sendTags(ctx, c, undo)
-			if undoErr == nil {
-				result.Remaining = append(result.Remaining, undo.Remaining...)
-			}
+		_, conflict := errors.AsType[*tagowner.ConflictError](err)
+		if conflict || (&Error{Err: err}).Refused() {
+			remaining, undoErr := undoHandover(ctx, c, change, now, others)
+			result.Remaining = append(result.Remaining, remaining...)
 			return finalError{errors.Join(err, undoErr)}
 		}
 
+		// Even after a network error, the agent may have set the tags. A retry would then find
+		// them, and report a conflict. To prevent that, this try hands its tags over to the next.
 		changedNode = name
 		result = next
-
-		// If the response was lost, this function runs again, and finds the tags that it has just
-		// set. Record them as handed over, so that it does not take them for tags that something
-		// else set.
-		releaseAll := tagowner.Change{Owned: next.Owned}
-		maps.Copy(others.Released, releaseAll.Released())
+		thisTry := tagowner.Change{Owned: next.Owned}
+		maps.Copy(others.Released, thisTry.Released())
 		return err
 	})
 
@@ -201,6 +192,20 @@ func (a *Agent) ChangeTags(
 		return changedNode, result, err
 	}
 	return changedNode, result, a.awaitTags(ctx, changedNode, result)
+}
+
+// undoHandover cleans up after a rejected change. The tags that were handed over to it have no
+// owner, so it deletes or restores them, as their old resources would have done. It returns those
+// that still exist. now has the present tags of the agent.
+func undoHandover(
+	ctx context.Context, c *client.Client, change tagowner.Change, now map[string]string, others tagowner.Others,
+) (remaining []string, err error) {
+	noOthers := tagowner.Others{Wanted: func(string) bool { return false }}
+	undo, _ := change.Undo(others).Plan(now, noOthers) // releasing tags causes no conflicts
+	if err := sendTags(ctx, c, undo); err != nil {
+		return nil, err
+	}
+	return undo.Remaining, nil
 }
 
 // awaitTags waits until the member list of the agent, whose name is node, shows the changed tags.

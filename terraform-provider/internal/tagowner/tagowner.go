@@ -76,29 +76,26 @@ func (c Change) Plan(now map[string]string, others Others) (Result, error) {
 		if !exists || current != c.Want[key] {
 			next.Set[key] = c.Want[key]
 		}
+		if !exists {
+			continue // there is nothing to restore, even if the tag had a value once
+		}
 
-		previous, hasPrevious := c.Owned.Previous[key]
 		_, owned := c.Owned.Set[key]
 		released, handedOver := others.Released[key]
 		switch {
-		case owned:
-			// The value to restore stays the same.
-		case handedOver:
-			// Inherit the value that the other resource would have restored.
-			hasPrevious = released.Previous != nil
-			if hasPrevious {
-				previous = *released.Previous
+		case owned: // the value to restore stays the same
+			if previous, ok := c.Owned.Previous[key]; ok {
+				next.Owned.Previous[key] = previous
 			}
-		default:
-			// The tag is new to this resource. If it exists, something else has set it.
-			previous = current
-			hasPrevious = exists
-			if exists && current != c.Want[key] && !c.Overwrite {
+		case handedOver: // inherit the value that the other resource would have restored
+			if released.Previous != nil {
+				next.Owned.Previous[key] = *released.Previous
+			}
+		default: // something else has set the tag
+			next.Owned.Previous[key] = current
+			if current != c.Want[key] && !c.Overwrite {
 				conflicts = append(conflicts, key+"="+current)
 			}
-		}
-		if hasPrevious && exists { // nothing to restore if the tag was deleted in the meantime
-			next.Owned.Previous[key] = previous
 		}
 	}
 	if len(conflicts) > 0 {
