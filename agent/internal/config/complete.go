@@ -120,36 +120,7 @@ func (c *Config) complete() (warnings []string, errs Errors) {
 	warnings = append(warnings, metaWarnings...)
 	errs.add(inSetting(noKey, err))
 	c.completeSites(&errs)
-
-	// The agent can run in spite of these mistakes, so they are only warnings.
-	if c.RetryInterval < minInterval {
-		warnings = append(warnings, "Warning: 'RetryInterval' is too low. Setting to 1s")
-		c.RetryInterval = minInterval
-	}
-	if c.BroadcastTimeout < minInterval {
-		warnings = append(warnings, "Warning: 'BroadcastTimeout' is too low. Setting to 1s")
-		c.BroadcastTimeout = minInterval
-	}
-	if c.RejoinAfterLeave && c.SnapshotPath == "" && c.DataDir == "" {
-		warnings = append(warnings, "Warning: 'RejoinAfterLeave' enabled without snapshot file")
-	}
-	capQuerySize := func(key string, size *int) {
-		if *size > querySizeMax {
-			warnings = append(warnings,
-				fmt.Sprintf("Warning: '%s' is larger than a UDP datagram. Setting to %d", key, querySizeMax))
-			*size = querySizeMax
-		}
-	}
-	capQuerySize("query_size_limit", &c.QuerySizeLimit)
-	capQuerySize("query_response_size_limit", &c.QueryResponseSizeLimit)
-	for _, check := range c.Checks {
-		exists := func(s definition.Service) bool { return s.ID == check.ServiceID }
-		if check.ServiceID != "" && !slices.ContainsFunc(c.Services, exists) {
-			warnings = append(warnings, fmt.Sprintf(
-				"Warning: check %q has no effect unless a service with the ID %q is registered at run time",
-				check.ID, check.ServiceID))
-		}
-	}
+	warnings = append(warnings, c.tolerateMistakes()...)
 
 	if c.Protocol <= 0 {
 		c.Protocol = ProtocolDefault
@@ -168,6 +139,42 @@ func (c *Config) complete() (warnings []string, errs Errors) {
 
 	c.validate(&errs)
 	return warnings, errs
+}
+
+// tolerateMistakes returns a warning for each mistake that does not keep the agent from running. It
+// sets intervals that are too short, and sizes that are too large, to their limits.
+func (c *Config) tolerateMistakes() (warnings []string) {
+	if c.RetryInterval < minInterval {
+		warnings = append(warnings, "Warning: 'RetryInterval' is too low. Setting to 1s")
+		c.RetryInterval = minInterval
+	}
+	if c.BroadcastTimeout < minInterval {
+		warnings = append(warnings, "Warning: 'BroadcastTimeout' is too low. Setting to 1s")
+		c.BroadcastTimeout = minInterval
+	}
+	if c.RejoinAfterLeave && c.SnapshotPath == "" && c.DataDir == "" {
+		warnings = append(warnings, "Warning: 'RejoinAfterLeave' enabled without snapshot file")
+	}
+
+	capQuerySize := func(key string, size *int) {
+		if *size > querySizeMax {
+			warnings = append(warnings,
+				fmt.Sprintf("Warning: '%s' is larger than a UDP datagram. Setting to %d", key, querySizeMax))
+			*size = querySizeMax
+		}
+	}
+	capQuerySize("query_size_limit", &c.QuerySizeLimit)
+	capQuerySize("query_response_size_limit", &c.QueryResponseSizeLimit)
+
+	for _, check := range c.Checks {
+		exists := func(s definition.Service) bool { return s.ID == check.ServiceID }
+		if check.ServiceID != "" && !slices.ContainsFunc(c.Services, exists) {
+			warnings = append(warnings, fmt.Sprintf(
+				"Warning: check %q has no effect unless a service with the ID %q is registered at run time",
+				check.ID, check.ServiceID))
+		}
+	}
+	return warnings
 }
 
 // ParseLogLevel returns the name of a level as in logs.LevelNames. It ignores case, and accepts
@@ -273,7 +280,7 @@ func (c *Config) validate(errs *Errors) {
 	errs.add(inSetting(noKey, err))
 	_, err = c.DNSReverseNetworks()
 	errs.add(inSetting(noKey, err))
-	errs.add(c.validateReplication())
+	errs.add(c.validateDNSDependencies())
 }
 
 func checkNameLength(value any) error {

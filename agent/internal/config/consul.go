@@ -52,47 +52,53 @@ func (f *consulFiles) collect(file string, e entry, errs *Errors) bool {
 	if !isConsulKey(key) {
 		return false
 	}
-
-	// walk saves the value at a path in the entry, such as ".http" in "ports", with the rule that says
-	// how to translate it. A key without its own rule inherits that of the outer key. A group, such
-	// as "ports", is a key whose inner keys have rules, so walk descends into it.
-	var walk func(path string, value any, outer *consulRule)
-	walk = func(path string, value any, outer *consulRule) {
-		name := key + strings.ToLower(path)
-		rule, rank, group := consulRuleOf(name)
-		rule = cmp.Or(rule, outer)
-		if !isPrintable(name) {
-			name = strconv.Quote(name)
-		}
-
-		object, isObject := value.(map[string]any)
-		blocks, isList := value.([]any)
-		line := e.lineOf(path)
-		switch {
-		case value == nil: // null means that the key is not given
-		case group && isObject:
-			for _, inner := range sortedKeys(object) {
-				walk(path+"."+inner, object[inner], rule)
-			}
-		case group && isList: // repeated blocks
-			for _, block := range blocks {
-				walk(path, block, rule)
-			}
-		case group:
-			errs.add(&entryError{line, fmt.Errorf("'%s' expected an object, got %s", name, describe(value))})
-		case rule == nil:
-			errs.add(&entryError{line, fmt.Errorf("invalid keys: %s (no such setting)", name)})
-		default:
-			f.values = append(f.values, &consulValue{
-				entry: entry{key: name, line: line, value: value},
-				file:  file,
-				rule:  rule,
-				rank:  rank,
-			})
-		}
-	}
-	walk("", e.value, nil)
+	f.collectValue(file, e, "", e.value, nil, errs)
 	return true
+}
+
+// collectValue saves one value of the entry e, together with the rule that says how to translate it.
+// path is the place of the value in the entry, such as ".http" in "ports", or "" for the whole entry.
+// A key without a rule of its own inherits outerRule, the rule of the enclosing key.
+func (f *consulFiles) collectValue(file string, e entry, path string, value any, outerRule *consulRule, errs *Errors) {
+	if value == nil {
+		return // null means that the key is not given
+	}
+
+	name := strings.ToLower(e.key) + strings.ToLower(path)
+	rule, rank, isGroup := consulRuleOf(name)
+	rule = cmp.Or(rule, outerRule)
+	if !isPrintable(name) {
+		name = strconv.Quote(name)
+	}
+	line := e.lineOf(path)
+
+	// A group, such as "ports", only contains other keys. Each of them is saved separately.
+	if isGroup {
+		switch group := value.(type) {
+		case map[string]any:
+			for _, inner := range sortedKeys(group) {
+				f.collectValue(file, e, path+"."+inner, group[inner], rule, errs)
+			}
+		case []any: // repeated blocks
+			for _, block := range group {
+				f.collectValue(file, e, path, block, rule, errs)
+			}
+		default:
+			errs.add(&entryError{line, fmt.Errorf("'%s' expected an object, got %s", name, describe(value))})
+		}
+		return
+	}
+
+	if rule == nil {
+		errs.add(&entryError{line, fmt.Errorf("invalid keys: %s (no such setting)", name)})
+		return
+	}
+	f.values = append(f.values, &consulValue{
+		entry: entry{key: name, line: line, value: value},
+		file:  file,
+		rule:  rule,
+		rank:  rank,
+	})
 }
 
 // hasToken reports whether definitions of services or checks have Consul's field token.
@@ -141,40 +147,8 @@ func (l *loader) applyConsul() {
 		return
 	}
 
-	// Several files may have the same key. Only its last value is used.
-	latest := map[string]*consulValue{}
-	for _, v := range f.values {
-		latest[v.key] = v
-	}
 	l.translateListeners()
-
-	// Decide what happens to each key. Several of Consul's keys can map to the same setting. Then the
-	// key with the highest rank (its position in consulRules) comes first and wins, unless the setting
-	// is a list or a map, which accumulates values.
-	byRank := slices.SortedFunc(slices.Values(f.values), func(a, b *consulValue) int { return b.rank - a.rank })
-	winners := map[string]*consulValue{} // by setting
-	for _, v := range byRank {
-		winner := winners[v.rule.setting]
-		switch {
-		case v.rule.unused != "":
-			v.report("is not used: %s", v.rule.unused)
-		case v.rule.refused != "" && isOff(v.value):
-			v.report("is off, and not needed")
-		case v.rule.refused != "":
-			v.fail("is not supported: %s; then remove the key", v.rule.refused)
-		case latest[v.key] != v:
-			v.report("is not used: a later value replaces it")
-		case v.rule.address: // part of a listen address; has a result if translateListeners used it
-			v.result = cmp.Or(v.result, "is not used: no listener needs it")
-		case v.value == "":
-			v.report("is empty, and not needed")
-		case winner != nil && !accumulates(v.rule.setting):
-			v.report("is not used: %s replaces it", winner.key)
-		default:
-			l.translate(v)
-			winners[v.rule.setting] = v
-		}
-	}
+	l.translateKeys()
 
 	// Report the results in the order of the files.
 	for _, v := range f.values {
@@ -186,6 +160,43 @@ func (l *loader) applyConsul() {
 	}
 	l.checkConsulSeeds()
 	l.noteConsulDefaults()
+}
+
+// translateKeys translates each collected key of Consul into a setting, or records why the key is not
+// used. translateListeners must have run, because it handles the keys that make up listen addresses.
+func (l *loader) translateKeys() {
+	// Several files may have the same key. Only its last value is used.
+	lastOfKey := map[string]*consulValue{}
+	for _, v := range l.consul.values {
+		lastOfKey[v.key] = v
+	}
+
+	// Different keys of Consul can map to the same setting. Then the key with the highest rank (its
+	// position in consulRules) wins, unless the setting is a list or a map, which accumulates values.
+	byRank := slices.SortedFunc(slices.Values(l.consul.values), func(a, b *consulValue) int { return b.rank - a.rank })
+	winnerOfSetting := map[string]*consulValue{}
+	for _, v := range byRank {
+		winner := winnerOfSetting[v.rule.setting]
+		switch {
+		case v.rule.unused != "":
+			v.report("is not used: %s", v.rule.unused)
+		case v.rule.refused != "" && isOff(v.value):
+			v.report("is off, and not needed")
+		case v.rule.refused != "":
+			v.fail("is not supported: %s; then remove the key", v.rule.refused)
+		case lastOfKey[v.key] != v:
+			v.report("is not used: a later value replaces it")
+		case v.rule.address: // part of a listen address; has a result if translateListeners used it
+			v.result = cmp.Or(v.result, "is not used: no listener needs it")
+		case v.value == "":
+			v.report("is empty, and not needed")
+		case winner != nil && !accumulates(v.rule.setting):
+			v.report("is not used: %s replaces it", winner.key)
+		default:
+			l.translate(v)
+			winnerOfSetting[v.rule.setting] = v
+		}
+	}
 }
 
 // note adds a warning that is shown even if the files have errors.
@@ -346,30 +357,31 @@ func (l *loader) checkConsulSeeds() {
 	_, ownPort, _ := SplitHostPort(l.cfg.Bind, DefaultBindPort) // Addresses reports the error
 	hasConsulKeys := len(l.consul.values) > 0
 
+	reportConsulOnly := func(key string, position int, problem string) {
+		if hasConsulKeys {
+			l.errs.add(fmt.Errorf("seed %d of %s %s", position, key, problem))
+		} else { // as in Serf, a wrong seed only fails its join
+			l.note("seed %d of %s %s", position, key, problem)
+		}
+	}
+
 	for _, key := range []string{"start_join", "retry_join"} {
 		s, _ := findSetting(key)
 		for i, text := range s.value(&l.cfg).([]string) {
-			var problem string
-			seed, err := ParseSeed(text, ownPort)
-			isList := IsSeedList(text) // exec=COMMAND or srv=NAME
-			foreignPort := seed.Port != 0 && seed.Port != ownPort
-			switch {
-			case !isList && strings.Contains(text, "provider="):
-				problem = "is Consul's cloud auto-join: write exec=COMMAND or srv=NAME (docs/hosts.md)"
-			case hasConsulKeys && foreignPort && slices.Contains(consulPorts, float64(seed.Port)):
-				problem = fmt.Sprintf("has the port %d of Consul's agents, "+
-					"which gossip agents must not join: remove the port", seed.Port)
-			case err != nil && !isList:
-				l.note("seed %d of %s cannot be joined: write HOST or HOST:PORT, with a port up to 65535", i+1, key)
-				continue
-			default: // usable, or a list of seeds, which checkSeeds validates
-				continue
+			if IsSeedList(text) {
+				continue // checkSeeds validates exec=COMMAND and srv=NAME
 			}
 
-			if hasConsulKeys {
-				l.errs.add(fmt.Errorf("seed %d of %s %s", i+1, key, problem))
-			} else { // as in Serf, a wrong seed only fails its join
-				l.note("seed %d of %s %s", i+1, key, problem)
+			seed, err := ParseSeed(text, ownPort)
+			hasConsulPort := seed.Port != 0 && seed.Port != ownPort && slices.Contains(consulPorts, float64(seed.Port))
+			switch {
+			case strings.Contains(text, "provider="):
+				reportConsulOnly(key, i+1, "is Consul's cloud auto-join: write exec=COMMAND or srv=NAME (docs/hosts.md)")
+			case hasConsulKeys && hasConsulPort:
+				reportConsulOnly(key, i+1, fmt.Sprintf("has the port %d of Consul's agents, "+
+					"which gossip agents must not join: remove the port", seed.Port))
+			case err != nil:
+				l.note("seed %d of %s cannot be joined: write HOST or HOST:PORT, with a port up to 65535", i+1, key)
 			}
 		}
 	}

@@ -48,18 +48,7 @@ func (l *loader) apply(file string, isJSON bool, entries []entry) (errs Errors) 
 			e.key = strconv.Quote(e.key) // keeps the error on one line; no setting has such a name
 		}
 
-		// Consul's keys, services, checks and sites are not in the table of settings, and may be repeated.
-		if l.consul.collect(file, e, &errs) {
-			continue
-		}
-		if isDefinition(e.key) {
-			if e.value != nil {
-				l.cfg.define(e, &errs)
-			}
-			continue
-		}
-		if strings.EqualFold(e.key, siteKey) {
-			l.cfg.defineSites(e, &errs)
+		if handled := l.applySpecial(file, e, &errs); handled {
 			continue
 		}
 
@@ -95,6 +84,25 @@ func (l *loader) apply(file string, isJSON bool, entries []entry) (errs Errors) 
 		l.noteOrigin(s.key, v, fmt.Sprintf("'%s' line %d", file, e.line))
 	}
 	return errs
+}
+
+// applySpecial handles the entries that are not in the table of settings, and that a file may repeat:
+// Consul's keys, services, checks and sites. It returns false for any other entry.
+func (l *loader) applySpecial(file string, e entry, errs *Errors) (handled bool) {
+	if collected := l.consul.collect(file, e, errs); collected {
+		return true
+	}
+	if isDefinition(e.key) {
+		if e.value != nil {
+			l.cfg.define(e, errs)
+		}
+		return true
+	}
+	if strings.EqualFold(e.key, siteKey) {
+		l.cfg.defineSites(e, errs)
+		return true
+	}
+	return false
 }
 
 // noteOrigin remembers where a value is set. Several files can add handlers and tags.

@@ -81,30 +81,46 @@ func ServiceObject(src []byte) (object map[string]any, err error) {
 		return nil, err
 	}
 
-	entries, err := parseJSON(src)
-	isService := func(e entry) bool {
-		return strings.EqualFold(e.key, "service") || strings.EqualFold(e.key, "services")
-	}
-	if err == nil && slices.ContainsFunc(entries, isService) {
-		// The outer key must be the only key, and have one object or a list of one.
-		value := entries[0].value
-		if list, ok := value.([]any); ok && len(list) == 1 {
-			value = list[0]
+	fail := func(err error) (map[string]any, error) {
+		if at, ok := errors.AsType[*entryError](err); ok {
+			return nil, fmt.Errorf("line %d: %w", at.line, err)
 		}
-		if inner, ok := value.(map[string]any); ok && len(entries) == 1 {
-			return inner, nil
-		}
-		return nil, ErrNotOneService
+		return object, err
 	}
 
-	// Without the outer key, the whole text is the service. jsonLines finds repeated keys in it.
-	if err == nil {
-		_, err = jsonLines(src, 1)
+	entries, err := parseJSON(src)
+	if err != nil {
+		return fail(err)
 	}
-	if at, ok := errors.AsType[*entryError](err); ok {
-		return nil, fmt.Errorf("line %d: %w", at.line, err)
+	hasOuterKey := slices.ContainsFunc(entries, func(e entry) bool {
+		return strings.EqualFold(e.key, "service") || strings.EqualFold(e.key, "services")
+	})
+	if hasOuterKey {
+		return unwrapService(entries)
 	}
-	return object, err
+
+	// The whole text is the service. jsonLines is called only to find repeated keys in it.
+	if _, err := jsonLines(src, 1); err != nil {
+		return fail(err)
+	}
+	return object, nil
+}
+
+// unwrapService returns the fields below the outer key "service" or "services". That key must be the
+// only entry, and must have one object, or a list of one object.
+func unwrapService(entries []entry) (map[string]any, error) {
+	if len(entries) != 1 {
+		return nil, ErrNotOneService
+	}
+	value := entries[0].value
+	if list, ok := value.([]any); ok && len(list) == 1 {
+		value = list[0]
+	}
+	object, ok := value.(map[string]any)
+	if !ok {
+		return nil, ErrNotOneService
+	}
+	return object, nil
 }
 
 // checkID returns an error if there is a check with the ID, in any service.

@@ -194,9 +194,9 @@ type Replication struct {
 	UpdateServer, UpdateZone, UpdateName, UpdateKey, UpdateOwner string
 }
 
-// validateReplication rejects DNS settings that lack another setting which they require. It covers
+// validateDNSDependencies rejects DNS settings that lack another setting which they require. It covers
 // TLS, recursors, transfers and dynamic updates, but does not check the keys.
-func (c *Config) validateReplication() error {
+func (c *Config) validateDNSDependencies() error {
 	r := c.Replication
 	hasUpdateOptions := r.UpdateZone != "" || r.UpdateName != "" || r.UpdateKey != ""
 	replicates := r.UpdateServer != "" || len(r.Transfer) > 0 || len(r.Notify) > 0

@@ -91,16 +91,7 @@ func (l *loader) loadFile(file string, src []byte) (errs Errors) {
 		errs.add(err)
 	} else {
 		errs = l.apply(file, isJSON, entries)
-	}
-
-	// Serf accepts text after the object, and a wrong encoding, so both are only warnings.
-	if isJSON && err == nil { // the object is valid, so a syntax error must be after it
-		if rest := jsontext.CheckSyntax(src); rest != nil {
-			l.warn(file, rest.Line, "the text after the end of the JSON value is ignored; put all settings into one object")
-		}
-	}
-	if bad := jsontext.CheckEncoding(src); bad != nil && err == nil {
-		l.warn(file, bad.Line, "%s", bad.Cause)
+		l.warnAboutText(file, isJSON, src)
 	}
 
 	for i, err := range errs {
@@ -110,6 +101,20 @@ func (l *loader) loadFile(file string, src []byte) (errs Errors) {
 		errs[i] = fmt.Errorf("error decoding '%s': %w", file, err)
 	}
 	return errs
+}
+
+// warnAboutText warns about two flaws of a file that was parsed without an error: text after the JSON
+// object, and a wrong encoding. They are not errors, because Serf accepts both.
+func (l *loader) warnAboutText(file string, isJSON bool, src []byte) {
+	if isJSON {
+		// The object is valid, so a syntax error must be after it.
+		if rest := jsontext.CheckSyntax(src); rest != nil {
+			l.warn(file, rest.Line, "the text after the end of the JSON value is ignored; put all settings into one object")
+		}
+	}
+	if bad := jsontext.CheckEncoding(src); bad != nil {
+		l.warn(file, bad.Line, "%s", bad.Cause)
+	}
 }
 
 // File is a configuration file, or another item of a configuration directory.

@@ -153,7 +153,22 @@ func (e *evaluator) call(name string, nodes []syntax.Node, piped []any) (v any, 
 	if !fn.IsValid() {
 		return nil, fmt.Errorf("%s is not a function of go-sockaddr", name)
 	}
-	signature := fn.Type()
+	in, err := convertArguments(name, fn.Type(), args)
+	if err != nil {
+		return nil, err
+	}
+
+	// A function returns a value, or a value and an error.
+	out := fn.Call(in)
+	if len(out) == 2 && !out[1].IsNil() {
+		return nil, fmt.Errorf("%s: %w", name, out[1].Interface().(error))
+	}
+	return out[0].Interface(), nil
+}
+
+// convertArguments checks the number of arguments for the named function, and converts each of them
+// to the type of its parameter.
+func convertArguments(name string, signature reflect.Type, args []any) (in []reflect.Value, err error) {
 	wrongCount := len(args) != signature.NumIn()
 	if signature.IsVariadic() {
 		wrongCount = len(args) < signature.NumIn()-1
@@ -162,9 +177,8 @@ func (e *evaluator) call(name string, nodes []syntax.Node, piped []any) (v any, 
 		return nil, fmt.Errorf("%s takes %d arguments, not %d", name, signature.NumIn(), len(args))
 	}
 
-	// Convert each argument to the type of its parameter. The last parameter of a variadic function
-	// is a slice that takes all remaining arguments.
-	in := make([]reflect.Value, len(args))
+	// The last parameter of a variadic function is a slice that takes all remaining arguments.
+	in = make([]reflect.Value, len(args))
 	for i, arg := range args {
 		want := signature.In(min(i, signature.NumIn()-1))
 		if signature.IsVariadic() && i >= signature.NumIn()-1 {
@@ -174,13 +188,7 @@ func (e *evaluator) call(name string, nodes []syntax.Node, piped []any) (v any, 
 			return nil, fmt.Errorf("%s: argument %d %w", name, i+1, err)
 		}
 	}
-
-	// A function returns a value, or a value and an error.
-	out := fn.Call(in)
-	if len(out) == 2 && !out[1].IsNil() {
-		return nil, fmt.Errorf("%s: %w", name, out[1].Interface().(error))
-	}
-	return out[0].Interface(), nil
+	return in, nil
 }
 
 // convert converts an argument to the type of a parameter.

@@ -201,45 +201,49 @@ func (c *catalog) replace(name string, changedNodes, changedServices map[string]
 	if inCluster && (old != nil || c.mayOffer(m)) {
 		next = c.newNode(m, old, index)
 	}
-	if old == nil && next == nil {
+
+	switch {
+	case old == nil && next == nil:
 		return
+	case old == nil: // the node is added
+		c.hostIndex = index
+		c.definitionIndex = index
+		c.markDifferences(next, nil, index, changedServices)
+		next.index = index
+		c.nodes[name] = next
+	case next == nil: // the node is removed
+		c.hostIndex = index
+		c.definitionIndex = index
+		c.markDifferences(old, nil, index, changedServices)
+		delete(c.nodes, name)
+		c.removalIndex = index
+	default:
+		changed := c.compareNodes(old, next, index, changedServices)
+		c.nodes[name] = next
+		if !changed {
+			next.index = old.index // so that no blocking query returns
+			return
+		}
+		next.index = index
 	}
 
+	changedNodes[name] = true
+	c.index = index
+}
+
+// compareNodes reports whether clients see any difference between two versions of a node, including
+// its health. It sets the affected indexes to index, and adds the affected services to changedServices.
+func (c *catalog) compareNodes(old, next *node, index uint64, changedServices map[string]bool) (changed bool) {
 	// These two indexes advance if the node itself has changed, apart from its health.
-	addedOrRemoved := old == nil || next == nil
-	if addedOrRemoved || next.shape.ModifyIndex != old.shape.ModifyIndex {
+	if next.shape.ModifyIndex != old.shape.ModifyIndex {
 		c.hostIndex = index
 		c.definitionIndex = index
 	}
 
-	// Find out whether clients see any change, health included. newNode reuses the host and the
-	// instances that are unchanged, so pointers can be compared. Compare the instances in both
-	// directions, to find removed ones as well as added ones.
-	changed := addedOrRemoved || next.host != old.host
-	if old != nil {
-		removedOrChanged := c.markDifferences(old, next, index, changedServices)
-		changed = changed || removedOrChanged
-	}
-	if next != nil {
-		addedOrChanged := c.markDifferences(next, old, index, changedServices)
-		changed = changed || addedOrChanged
-	}
-
-	// Store the result. An unchanged node keeps its index, so that no blocking query returns.
-	if next != nil {
-		next.index = index
-		if !changed {
-			next.index = old.index
-		}
-		c.nodes[name] = next
-	} else {
-		delete(c.nodes, name)
-		c.removalIndex = index
-	}
-	if changed {
-		changedNodes[name] = true
-		c.index = index
-	}
+	// newNode reuses the host and the instances that are unchanged, so pointers can be compared.
+	instanceRemovedOrChanged := c.markDifferences(old, next, index, changedServices)
+	instanceAddedOrChanged := c.markDifferences(next, old, index, changedServices)
+	return next.host != old.host || instanceRemovedOrChanged || instanceAddedOrChanged
 }
 
 // markDifferences reports whether n has instances that are missing or different in another version
@@ -369,19 +373,7 @@ func (c *catalog) newHost(m *view.Member, mark view.Mark, old *host, index uint6
 		return c.externalHost(m, old, index)
 	}
 
-	status := service.Passing
-	output := "Agent alive and reachable"
-	switch {
-	case mark.Held:
-		output = "not reachable, but held because its services may still work"
-	case m.Status == view.StatusFailed:
-		status = service.Critical
-		output = "Agent not live or unreachable"
-	case m.Status == view.StatusLeaving:
-		status = service.Critical
-		output = "the agent is leaving the cluster"
-	}
-
+	status, output := memberHealth(m, mark)
 	member := m.Node(mark)
 	addr := m.Addr.Unmap()
 
@@ -438,6 +430,20 @@ func (c *catalog) newHost(m *view.Member, mark view.Mark, old *host, index uint6
 			ModifyIndex: index,
 		},
 	}
+}
+
+// memberHealth returns the result of the check serfHealth, which tells Consul's clients whether the
+// agent of a member is alive.
+func memberHealth(m *view.Member, mark view.Mark) (status service.Status, output string) {
+	switch {
+	case mark.Held:
+		return service.Passing, "not reachable, but held because its services may still work"
+	case m.Status == view.StatusFailed:
+		return service.Critical, "Agent not live or unreachable"
+	case m.Status == view.StatusLeaving:
+		return service.Critical, "the agent is leaving the cluster"
+	}
+	return service.Passing, "Agent alive and reachable"
 }
 
 // equalInstances reports whether two instances are equal, or both nil.

@@ -112,51 +112,60 @@ func (i *instance) checks() []checkShape {
 	blank.CreateIndex = i.createIndex
 	blank.ModifyIndex = i.index
 	list := i.node.publishedChecks(blank, &i.Instance)
-
-	// A client can derive the status of the instance from the published checks (it is explained) if
-	// the status is passing, if the node's own checks are at least as bad, or if a check has it.
-	status := i.checkStatus()
-	shownByNode := i.node.own != nil && !i.Status.Worse(i.node.own.Status)
-	hasStatus := func(c checkShape) bool { return c.Status == status }
-	explained := status == service.Passing || shownByNode || slices.ContainsFunc(list, hasStatus)
-
-	// No published check shows that an instance is on standby or is draining. Nor does one show that
-	// it is down on a held member, which is unreachable although its serfHealth passes. In these
-	// cases reason is not empty, and becomes the output of the check "Out of traffic".
-	reason := i.standby
-	downOnHeldMember := i.state == service.StateDown && i.node.member.Held
-	if i.state == service.StateDraining || downOnHeldMember {
-		reason = i.reason
+	add := func(id, name string, status service.Status, output string) {
+		c := blank
+		c.CheckID = id
+		c.Name = name
+		c.Status = status
+		c.Output = output
+		list = append(list, c)
 	}
-	outOfTraffic := service.Result{Status: service.Critical, Output: reason}
+	statusShown := i.statusShownBy(list)
 
+	// Fabio and others ignore an instance without a check, so add one. Agents of earlier versions
+	// publish no checks at all, so this check may also have to show the status of the instance.
 	if i.lacksChecks() {
-		// Fabio and others ignore an instance without a check, so add one. It also shows a status
-		// that nothing else explains, because agents of earlier versions publish no checks.
-		c := blank
 		defaults := service.DefaultCheck(i.ID, i.Name)
-		c.CheckID = defaults.ID
-		c.Name = defaults.Name
-		c.Status = service.Passing
-		if !explained {
-			c.Status = status
-			c.Output = i.Output
+		if statusShown {
+			add(defaults.ID, defaults.Name, service.Passing, "")
+		} else {
+			add(defaults.ID, defaults.Name, i.checkStatus(), i.Output)
+			statusShown = true
 		}
-		list = append(list, c)
-	} else if !explained && reason == "" {
-		// The cause of the status is a check of the node that has not arrived here yet.
-		outOfTraffic = service.Result{Status: status, Output: cmp.Or(i.Output, string(i.Status))}
 	}
 
-	if outOfTraffic.Output != "" {
-		c := blank
-		c.CheckID = trafficID + i.ID
-		c.Name = "Out of traffic"
-		c.Status = outOfTraffic.Status
-		c.Output = outOfTraffic.Output
-		list = append(list, c)
+	const outOfTraffic = "Out of traffic"
+	if reason := i.noTrafficReason(); reason != "" {
+		add(trafficID+i.ID, outOfTraffic, service.Critical, reason)
+	} else if !statusShown {
+		// The cause of the status is a check of the node that has not arrived here yet.
+		if output := cmp.Or(i.Output, string(i.Status)); output != "" {
+			add(trafficID+i.ID, outOfTraffic, i.checkStatus(), output)
+		}
 	}
 	return list
+}
+
+// statusShownBy reports whether a client can derive the status of the instance from the given checks
+// and those of its node.
+func (i *instance) statusShownBy(checks []checkShape) bool {
+	status := i.checkStatus()
+	if status == service.Passing {
+		return true
+	}
+	nodeIsAsBad := i.node.own != nil && !i.Status.Worse(i.node.own.Status)
+	return nodeIsAsBad || slices.ContainsFunc(checks, func(c checkShape) bool { return c.Status == status })
+}
+
+// noTrafficReason returns why the instance must get no traffic, for the three causes that no published
+// check shows: it is draining, it is on standby, or it is down on a held member, which is unreachable
+// although its serfHealth passes. Otherwise it returns "".
+func (i *instance) noTrafficReason() string {
+	downOnHeldMember := i.state == service.StateDown && i.node.member.Held
+	if i.state == service.StateDraining || downOnHeldMember {
+		return i.reason
+	}
+	return i.standby
 }
 
 // localMaintenance returns the checks that stand for the maintenance of this node and of its services.

@@ -128,24 +128,9 @@ func (s *Server) execute(q *query) (answer, error) {
 	if err != nil {
 		return answer{}, badRequest("Bad limit")
 	}
-	if err := q.canAnswer(name); err != nil {
-		return answer{}, err
-	}
 
-	// The route can change while the query blocks. So the function index resolves it again each time,
-	// and saves the result in latest. block always calls index before it waits, so latest.wait is set.
-	var latest resolvedRoute
-	index, err := q.block(subject{
-		watch: func() func(context.Context) { return func(ctx context.Context) { latest.wait(ctx) } },
-		index: func() uint64 {
-			latest = s.resolve(q, name)
-			return s.queries.index(name, latest.route, latest.instances.index)
-		},
-	})
-
-	// Check again: the copy of another site can expire or shrink during the wait.
-	viewErr := q.canAnswer(name)
-	if err := cmp.Or(err, latest.err, viewErr); err != nil {
+	latest, index, err := s.awaitRoute(q, name)
+	if err != nil {
 		return answer{}, err
 	}
 
@@ -183,21 +168,38 @@ func (s *Server) execute(q *query) (answer, error) {
 	return answer{body: body, index: index}, nil
 }
 
+// awaitRoute returns the site that serves a service, with its instances and the index of that answer.
+// For a blocking query, it first waits until the answer changes, or until the wait time is over.
+func (s *Server) awaitRoute(q *query, name string) (latest resolvedRoute, index uint64, err error) {
+	if err := q.canAnswer(name); err != nil {
+		return resolvedRoute{}, 0, err
+	}
+
+	// The route can change during the wait. q.block calls these two functions in turn, and begins
+	// with resolveAgain.
+	resolveAgain := func() uint64 {
+		latest = s.resolve(q, name)
+		return s.queries.index(name, latest.route, latest.instances.index)
+	}
+	awaitChange := func(ctx context.Context) { latest.wait(ctx) }
+	index, err = q.block(subject{
+		index: resolveAgain,
+		watch: func() func(context.Context) { return awaitChange },
+	})
+
+	// Check again: the copy of another site can expire or shrink during the wait.
+	viewErr := q.canAnswer(name)
+	return latest, index, cmp.Or(err, latest.err, viewErr)
+}
+
 // resolve applies the failover rule of a service, and returns the selected site with the service's
 // instances there. If the client has chosen a site with ?dc, no rule applies.
 func (s *Server) resolve(q *query, name string) resolvedRoute {
 	for {
-		route, changes, err := q.backend.Route(name)
-		r := resolvedRoute{route: route, err: err}
-
-		// Read from the view of the query, unless the rule fails over to another site.
-		source := s
-		store := q.view
-		if q.site != "" {
-			r.route = failover.Route{}
-		} else if route.Site != "" && err == nil {
-			source = s.root.forCaller(q.scope, route.Site)
-			store, r.err = q.backend.SiteView(route.Site)
+		byRule, changes, err := q.backend.Route(name)
+		r := resolvedRoute{err: err}
+		if q.site == "" {
+			r.route = byRule
 		}
 		r.wait = func(ctx context.Context) {
 			select {
@@ -210,15 +212,34 @@ func (s *Server) resolve(q *query, name string) resolvedRoute {
 			return r
 		}
 
-		source.catalog.follow(name)
-		source.catalog.update(store.Load())
-		r.instances = source.catalog.service(name)
+		r.instances, r.err = s.instancesIn(q, r.route.Site, name)
+		if r.err != nil {
+			return r
+		}
 
-		// If the route has changed meanwhile, the instances are newer than the route. Start again.
-		if again, _, _ := q.backend.Route(name); again == route {
+		// The instances belong to the route only if it has not changed meanwhile. Otherwise start again.
+		if current, _, _ := q.backend.Route(name); current == byRule {
 			return r
 		}
 	}
+}
+
+// instancesIn returns the present instances of a service in the site that it has failed over to. If
+// failoverSite is empty, it reads the view of the query.
+func (s *Server) instancesIn(q *query, failoverSite, name string) (serviceNodes, error) {
+	source := s
+	store := q.view
+	if failoverSite != "" {
+		source = s.root.forCaller(q.scope, failoverSite)
+		var err error
+		if store, err = q.backend.SiteView(failoverSite); err != nil {
+			return serviceNodes{}, err
+		}
+	}
+
+	source.catalog.follow(name)
+	source.catalog.update(store.Load())
+	return source.catalog.service(name), nil
 }
 
 // queryIndexes gives the answers of prepared queries an index that also grows when they change the site.

@@ -154,8 +154,8 @@ func (s *Server) Close() error {
 	return s.http.Close()
 }
 
-// serve passes a request to its handler after three checks: the request does not come from another
-// web site, the caller has the required level, and the connection is within the limits.
+// serve finds the handler of a request, and rejects the request if it comes from another web site.
+// If the handler needs a level of access, serveRestricted makes the further checks.
 func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("X-Content-Type-Options", "nosniff") // a browser must not run a value as a script
 	h := s.handler(r.URL.Path)
@@ -186,11 +186,17 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
 		h.ServeHTTP(w, r)
 		return
 	}
+	s.serveRestricted(w, r, h, c, needs, crossOrigin)
+}
 
-	// client has the credentials of the request, and identified has the rights that they give.
-	client, hint := s.clientOf(r, c, needs, crossOrigin)
-	identified := s.cfg.Guard.Caller(client)
-	if identified.Unchecked { // the agent cannot tell at the moment whether the token is valid
+// serveRestricted passes a request to the handler h if the caller has the level that it needs, and if
+// its connection c is within the limits. crossOrigin means that only the request's token counts.
+func (s *Server) serveRestricted(
+	w http.ResponseWriter, r *http.Request, h Handler, c *conn, needs access.Level, crossOrigin bool,
+) {
+	credentials, hint := s.clientOf(r, c, needs, crossOrigin)
+	rights := s.cfg.Guard.Caller(credentials)
+	if rights.Unchecked { // the agent cannot tell at the moment whether the token is valid
 		w.Header().Set("Retry-After", "1")
 		http.Error(w, api.ErrTokenUnchecked.Error(), http.StatusServiceUnavailable)
 		return
@@ -198,47 +204,27 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
 
 	// A health check can be aimed at this agent, and its output shows the answer. So a check without a
 	// token gets at most the level read, whatever other local programs may do.
-	caller := identified
+	caller := rights
 	caller.Addr = r.RemoteAddr
-	if fromHealthCheck(r) && client.Local && client.Token == "" {
+	if fromHealthCheck(r) && credentials.Local && credentials.Token == "" {
 		caller.Level = min(caller.Level, access.Read)
 	}
-
-	// Refuse a caller whose level is too low, with the most specific hint.
-	if caller.Unprivileged {
-		hint = ", or a user in admin_group"
-	}
-	if expiry := caller.Expiry(); expiry != "" {
-		hint = "; " + expiry
-	}
 	if caller.Level < needs {
-		// Log only the path, because the query may have a token.
-		s.cfg.Audit.Refused(caller, r.Method+" "+r.URL.Path, caller.Lacks(needs))
-		text := fmt.Sprintf("Permission denied: this needs a token of level %s%s", needs, hint)
-		http.Error(w, text, http.StatusForbidden)
+		s.denyPermission(w, r, caller, needs, hint)
 		return
 	}
 
 	if !readBody(w, r, needs) {
 		return
 	}
-
-	// Above a connection limit, only a request that Config.Vital selects is answered, such as one for
-	// metrics. The connection is closed afterwards.
-	if refusal := s.conns.use(c); refusal != "" {
-		w.Header().Set("Connection", "close")
-		if s.cfg.Vital == nil || !s.cfg.Vital(r) {
-			w.Header().Set("Retry-After", "1")
-			http.Error(w, refusal, http.StatusTooManyRequests)
-			return
-		}
-		s.conns.extend(c)
+	if admitted := s.admitRequest(w, r, c); !admitted {
+		return
 	}
 
 	// Close the connection if the client's rights change during the request. Writes without a token
 	// are exempt: they end soon, and a reload that changes the rights must still get its answer.
-	if client.Token != "" || needs == access.Read {
-		stopWatching := s.cfg.Guard.Watch(client, identified, c.close)
+	if credentials.Token != "" || needs == access.Read {
+		stopWatching := s.cfg.Guard.Watch(credentials, rights, c.close)
 		defer stopWatching()
 	}
 
@@ -246,6 +232,40 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
 		w = batchWriter{w, batch}
 	}
 	h.ServeHTTP(sharingWriter{w}, r.WithContext(access.WithCaller(r.Context(), caller)))
+}
+
+// denyPermission logs and answers a request whose caller has too low a level. The answer ends with
+// hint, unless the caller has a more specific problem.
+func (s *Server) denyPermission(w http.ResponseWriter, r *http.Request, caller access.Caller, needs access.Level, hint string) {
+	if expiry := caller.Expiry(); expiry != "" {
+		hint = "; " + expiry
+	} else if caller.Unprivileged {
+		hint = ", or a user in admin_group"
+	}
+
+	// Log only the path, because the query may have a token.
+	s.cfg.Audit.Refused(caller, r.Method+" "+r.URL.Path, caller.Lacks(needs))
+	text := fmt.Sprintf("Permission denied: this needs a token of level %s%s", needs, hint)
+	http.Error(w, text, http.StatusForbidden)
+}
+
+// admitRequest applies the connection limits. Above a limit, it admits only a request that Config.Vital
+// selects, such as one for metrics, and answers any other with 429. In both cases, the connection is
+// closed after the answer.
+func (s *Server) admitRequest(w http.ResponseWriter, r *http.Request, c *conn) bool {
+	refusal := s.conns.use(c)
+	if refusal == "" {
+		return true
+	}
+
+	w.Header().Set("Connection", "close")
+	if s.cfg.Vital != nil && s.cfg.Vital(r) {
+		s.conns.extend(c)
+		return true
+	}
+	w.Header().Set("Retry-After", "1")
+	http.Error(w, refusal, http.StatusTooManyRequests)
+	return false
 }
 
 // clientOf returns the credentials of a request. client.Local gives it the rights of a program on this

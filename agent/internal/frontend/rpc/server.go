@@ -182,39 +182,40 @@ func (s *Server) accept(nc net.Conn) {
 	c := newConn(s, nc)
 
 	s.mu.Lock()
-	closed := s.ctx.Err() != nil
-	admitted := false
-	if !closed {
-		admitted = s.admit(c)
+	if s.ctx.Err() != nil { // the server is closed
+		s.mu.Unlock()
+		c.abort()
+		return
 	}
-	sendRefusal := !closed && !admitted && s.refusing < descriptors.RPCRefused.Cap(maxRefusing)
+	if admitted := s.admit(c); admitted {
+		s.wg.Add(1)
+		s.mu.Unlock()
+		go s.serveAdmitted(c)
+		return
+	}
+
+	sendRefusal := s.refusing < descriptors.RPCRefused.Cap(maxRefusing)
 	if sendRefusal {
 		s.refusing++
-	}
-	if admitted || sendRefusal {
 		s.wg.Add(1)
 	}
 	s.mu.Unlock()
 
-	switch {
-	case closed:
+	s.logRefusal(c)
+	if sendRefusal {
+		go s.refuse(c)
+	} else {
 		c.abort()
-	case !admitted:
-		s.logRefusal(c)
-		if sendRefusal {
-			go s.refuse(c)
-		} else {
-			c.abort()
-		}
-	default:
-		go func() {
-			defer s.wg.Done()
-			c.serve()
-			s.mu.Lock()
-			delete(s.conns, c)
-			s.mu.Unlock()
-		}()
 	}
+}
+
+// serveAdmitted serves a connection until it ends, and then frees its place.
+func (s *Server) serveAdmitted(c *conn) {
+	defer s.wg.Done()
+	c.serve()
+	s.mu.Lock()
+	delete(s.conns, c)
+	s.mu.Unlock()
 }
 
 // Close closes all listeners, connections and streams, and waits for their goroutines. The context

@@ -101,6 +101,7 @@ func (s selection) records(old, next *view.Snapshot, req api.WatchRequest, alway
 	return func(yield func(api.WatchRecord) bool) {
 		record := api.WatchRecord{Revision: next.Rev}
 		items := 0
+		promisedMore := false // a record had More set, so the client waits for a last one
 		for was, is := range changedMembers(old, next, req) {
 			if items >= recordItems {
 				record.More = true
@@ -109,53 +110,63 @@ func (s selection) records(old, next *view.Snapshot, req api.WatchRequest, alway
 				}
 				record = api.WatchRecord{Revision: next.Rev}
 				items = 0
-				always = true // the client waits for a last record, even an empty one
+				promisedMore = true
 			}
 
 			if is == nil {
 				record.Removed = append(record.Removed, was.Name)
 				items++
-				continue
-			}
-
-			// A record has only the new and changed instances of a member, and the IDs of removed ones.
-			var before api.Member
-			if was != nil {
-				before = toWatched(was, old, req)
-			}
-			m := toWatched(is, next, req)
-			changed, gone := s.diff(before.Registered, m.Registered)
-			m.Registered = changed
-
-			// Skip a member in which this client would see no change. With the instances taken out of
-			// before, m equals it only if the member itself is the same, and changed is empty.
-			before.Registered = nil
-			if len(gone) == 0 && m.Equal(&before) {
-				// Equal ignores the checks of the node, which only an export to another site has.
-				nodeChecksChanged := req.Export && !was.SameChecks(is)
-				if !nodeChecksChanged {
-					continue
-				}
-			}
-
-			if len(gone) > 0 {
-				if record.Deregistered == nil {
-					record.Deregistered = map[string][]string{}
-				}
-				record.Deregistered[m.Name] = gone
-			}
-			record.Members = append(record.Members, m)
-			items += 1 + len(changed) + len(gone)
-			if req.Export {
-				addDetails(&record, m, is.Own)
+			} else {
+				items += s.addMember(&record, was, is, old, next, req)
 			}
 		}
 
-		if always || items > 0 || next.Confidence.Confidence != old.Confidence.Confidence {
+		confidenceChanged := next.Confidence.Confidence != old.Confidence.Confidence
+		if always || promisedMore || items > 0 || confidenceChanged {
 			record.Confidence = confidence(next)
 			yield(record)
 		}
 	}
+}
+
+// addMember adds a new or changed member to a record, unless this client would see no difference. The
+// record gets only the member's new and changed instances, and the IDs of its removed ones. The result
+// is the number of members and instances that were added.
+//
+// was and is are the versions of the member in the snapshots old and next. was is nil for a new member.
+func (s selection) addMember(
+	record *api.WatchRecord, was, is *view.Member, old, next *view.Snapshot, req api.WatchRequest,
+) (items int) {
+	var before api.Member
+	if was != nil {
+		before = toWatched(was, old, req)
+	}
+	after := toWatched(is, next, req)
+	changed, gone := s.diff(before.Registered, after.Registered)
+
+	// The instances have been compared, so leave them out when comparing the member itself.
+	before.Registered = nil
+	after.Registered = nil
+	if len(changed) == 0 && len(gone) == 0 && after.Equal(&before) {
+		// Equal ignores the checks of the node, which only an export to another site has.
+		nodeChecksChanged := req.Export && !was.SameChecks(is)
+		if !nodeChecksChanged {
+			return 0
+		}
+	}
+
+	if len(gone) > 0 {
+		if record.Deregistered == nil {
+			record.Deregistered = map[string][]string{}
+		}
+		record.Deregistered[after.Name] = gone
+	}
+	after.Registered = changed
+	record.Members = append(record.Members, after)
+	if req.Export {
+		addDetails(record, after, is.Own)
+	}
+	return 1 + len(changed) + len(gone)
 }
 
 // toWatched returns a member with its mark, as the client of a watch gets it.

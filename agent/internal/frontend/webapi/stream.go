@@ -149,17 +149,17 @@ func change(old, next trafficSnapshot) View {
 
 	// Find the nodes that are removed or changed. Members and external nodes are separate lists, so
 	// a node that changes its kind is removed from its old list.
+	isMember := func(m *view.Member) bool { return m != nil && m.External == nil }
+	isExternal := func(m *view.Member) bool { return m != nil && m.External != nil }
 	changed := map[string]bool{}
 	for was, m := range view.Changes(old.Nodes(), next.Nodes()) {
 		// A deregistered external node counts as absent (nil).
 		was = present(was)
 		m = present(m)
-		switch {
-		case was == nil: // new, so there is nothing to remove
-		case m != nil && (was.External == nil) == (m.External == nil): // stays in its list
-		case was.External == nil:
+		if isMember(was) && !isMember(m) {
 			v.Removed = append(v.Removed, was.Name)
-		default:
+		}
+		if isExternal(was) && !isExternal(m) {
 			v.RemovedExternal = append(v.RemovedExternal, was.Name)
 		}
 		if m != nil {

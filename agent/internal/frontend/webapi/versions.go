@@ -60,18 +60,7 @@ func (s *session) followVersions(ctx context.Context, _ func(message) bool) {
 
 	for {
 		snap, newer := s.view.Watch()
-		var joined []string
-		for was, m := range view.Changes(last, snap.Members) {
-			if m == nil || m.Status != view.StatusAlive {
-				continue
-			}
-			becameAlive := was == nil || was.Status != m.Status
-			// DelegateMax is the highest protocol version of a member. If that changes, the member has
-			// restarted with another program, such as Serf.
-			if becameAlive || was.DelegateMax != m.DelegateMax {
-				joined = append(joined, m.Name)
-			}
-		}
+		joined := joinedOrRestarted(last, snap.Members)
 		last = snap.Members
 
 		// Ask the members that have joined. Forget their old versions even if they do not answer.
@@ -94,4 +83,21 @@ func (s *session) followVersions(ctx context.Context, _ func(message) bool) {
 			return
 		}
 	}
+}
+
+// joinedOrRestarted compares two lists of members, and returns the names of the live members whose
+// version may be new.
+func joinedOrRestarted(old, next []*view.Member) (names []string) {
+	for was, m := range view.Changes(old, next) {
+		if m == nil || m.Status != view.StatusAlive {
+			continue
+		}
+		becameAlive := was == nil || was.Status != view.StatusAlive
+		// DelegateMax is the highest protocol version of a member. If that changes, the member has
+		// restarted with another program, such as Serf.
+		if becameAlive || was.DelegateMax != m.DelegateMax {
+			names = append(names, m.Name)
+		}
+	}
+	return names
 }
