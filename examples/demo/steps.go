@@ -197,32 +197,38 @@ func (d *demo) balance(ctx context.Context) error {
 	return d.curl(ctx, 4)
 }
 
-// curl requests the page of HAProxy several times, without curl if it is missing.
+// curl requests the page of HAProxy several times. If curl is not installed, the demo sends the
+// requests itself.
 func (d *demo) curl(ctx context.Context, times int) error {
 	url := "http://" + d.balancer.Addr + "/"
 	program, err := exec.LookPath("curl")
-	hasCurl := err == nil
+	if err != nil {
+		return d.getWithoutCurl(ctx, url, times)
+	}
 
 	for range times {
-		if !hasCurl {
-			d.Say("GET %s", url)
-			body, err := harness.Get(ctx, d.balancer.Addr)
-			if err != nil {
-				return err
-			}
-			d.Say("%s", body)
-			continue
-		}
-
 		d.command(program, url)
 		r, err := d.Run(ctx, []string{"no_proxy=*"}, program, url)
-		if err == nil && r.Code != 0 {
-			err = fmt.Errorf("curl ended with exit code %d: %s", r.Code, harness.LastLines(r.Stderr, 1))
-		}
 		if err != nil {
 			return err
 		}
+		if r.Code != 0 {
+			return fmt.Errorf("curl ended with exit code %d: %s", r.Code, harness.LastLines(r.Stderr, 1))
+		}
 		d.Say("%s", strings.TrimSpace(r.Stdout))
+	}
+	return nil
+}
+
+// getWithoutCurl requests the page of HAProxy several times, and prints url and each answer.
+func (d *demo) getWithoutCurl(ctx context.Context, url string, times int) error {
+	for range times {
+		d.Say("GET %s", url)
+		body, err := harness.Get(ctx, d.balancer.Addr)
+		if err != nil {
+			return err
+		}
+		d.Say("%s", body)
 	}
 	return nil
 }

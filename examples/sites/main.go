@@ -46,51 +46,65 @@ func (e *example) secrets(ctx context.Context) error {
 	}
 
 	e.Say("Each site has its own gossip key. The token for eu allows only the service web.\n")
-	commands := []string{
-		"keys init eu.keyring",
-		"keys init us.keyring",
-		"token new eu -level read -service web -tokens-file us.tokens",
+	if _, err := e.runGossip(ctx, "keys init eu.keyring"); err != nil {
+		return err
 	}
-	var r harness.Result
-	for _, line := range commands {
-		e.Say("$ gossip %s", line)
-		if r, err = e.Run(ctx, nil, "gossip", strings.Fields(line)...); err != nil {
-			return err
-		}
-		if r.Code != 0 {
-			return fmt.Errorf("gossip %s: %s", line, r.Stderr)
-		}
+	if _, err := e.runGossip(ctx, "keys init us.keyring"); err != nil {
+		return err
 	}
-
-	// The last command has printed the token.
-	return os.WriteFile(e.Path("us.token"), []byte(r.Stdout), 0o600)
-}
-
-// start starts the agents, and registers their services.
-func (e *example) start(ctx context.Context) (err error) {
-	e.Say("\nus-1 has web and db. eu-1 is the gateway to us. eu-2 has web, and gets all commands and questions below.")
-
-	// Both functions do nothing after the first error, which stays in err.
-	start := func(name string, args ...string) {
-		if err == nil {
-			e.Agents[name], err = e.StartAgent(ctx, harness.AgentConfig{Name: name, Args: args})
-		}
-	}
-	register := func(agent, name, address string) {
-		if err == nil {
-			_, err = e.Agents[agent].Must(ctx, "service", "register", "-name="+name, "-address="+address, "-port=80")
-		}
-	}
-
-	start("us-1", "-config-file=us.hcl")
-	register("us-1", "web", webInUS)
-	register("us-1", "db", "198.51.100.20")
-	start("eu-1", "-config-file=eu.hcl", "-config-file=gateway.hcl")
+	token, err := e.runGossip(ctx, "token new eu -level read -service web -tokens-file us.tokens")
 	if err != nil {
 		return err
 	}
-	start("eu-2", "-config-file=eu.hcl", "-join="+e.Agents["eu-1"].Gossip)
-	register("eu-2", "web", webInEU)
+	return os.WriteFile(e.Path("us.token"), []byte(token), 0o600)
+}
+
+// runGossip prints and runs a gossip command that needs no agent, and returns its output.
+func (e *example) runGossip(ctx context.Context, line string) (string, error) {
+	e.Say("$ gossip %s", line)
+	r, err := e.Run(ctx, nil, "gossip", strings.Fields(line)...)
+	if err != nil {
+		return "", err
+	}
+	if r.Code != 0 {
+		return "", fmt.Errorf("gossip %s: %s", line, r.Stderr)
+	}
+	return r.Stdout, nil
+}
+
+// start starts the agents, and registers their services.
+func (e *example) start(ctx context.Context) error {
+	e.Say("\nus-1 has web and db. eu-1 is the gateway to us. eu-2 has web, and gets all commands and questions below.")
+
+	if err := e.addAgent(ctx, "us-1", "-config-file=us.hcl"); err != nil {
+		return err
+	}
+	if err := e.register(ctx, "us-1", "web", webInUS); err != nil {
+		return err
+	}
+	if err := e.register(ctx, "us-1", "db", "198.51.100.20"); err != nil {
+		return err
+	}
+
+	if err := e.addAgent(ctx, "eu-1", "-config-file=eu.hcl", "-config-file=gateway.hcl"); err != nil {
+		return err
+	}
+	if err := e.addAgent(ctx, "eu-2", "-config-file=eu.hcl", "-join="+e.Agents["eu-1"].Gossip); err != nil {
+		return err
+	}
+	return e.register(ctx, "eu-2", "web", webInEU)
+}
+
+// addAgent starts an agent, and stores it in e.Agents.
+func (e *example) addAgent(ctx context.Context, name string, args ...string) error {
+	agent, err := e.StartAgent(ctx, harness.AgentConfig{Name: name, Args: args})
+	e.Agents[name] = agent
+	return err
+}
+
+// register gives an agent an instance of a service, at port 80 of the address.
+func (e *example) register(ctx context.Context, agent, service, address string) error {
+	_, err := e.Agents[agent].Must(ctx, "service", "register", "-name="+service, "-address="+address, "-port=80")
 	return err
 }
 

@@ -136,19 +136,7 @@ func (d *drill) bootApp(h *host) {
 	mux := http.NewServeMux()
 	mux.Handle("/api", d.check(func() int { return http.StatusOK }))
 	mux.Handle("/role", d.check(func() int { return statusOf(d.apps.primary == h) }))
-	mux.Handle("/disk", d.check(func() int {
-		// The flaw fillsDisk makes this check one level worse: passing, warning (429), critical.
-		usual := http.StatusOK
-		worse := http.StatusTooManyRequests
-		if d.fleet.nodeWarns {
-			usual = http.StatusTooManyRequests
-			worse = http.StatusInternalServerError
-		}
-		if a.flaw == fillsDisk {
-			return worse
-		}
-		return usual
-	}))
+	mux.Handle("/disk", d.check(func() int { return d.diskStatus(a) }))
 
 	mux.HandleFunc("/deleted", func(http.ResponseWriter, *http.Request) {
 		d.step(h, "# the handler runs for a deletion")
@@ -157,6 +145,19 @@ func (d *drill) bootApp(h *host) {
 	mux.Handle("/download/{release}", d.releaseCommand(a, d.download))
 	mux.Handle("/restart/{release}", d.releaseCommand(a, d.restartApp))
 	d.serve(h, managerAddr, mux)
+}
+
+// diskStatus returns the HTTP status for the disk check of a host. In some fleets, this check warns
+// from the start. A release that fills the disk makes it one level worse.
+func (d *drill) diskStatus(a *app) int {
+	filled := a.flaw == fillsDisk
+	switch {
+	case filled && d.fleet.nodeWarns:
+		return http.StatusInternalServerError // critical
+	case filled || d.fleet.nodeWarns:
+		return http.StatusTooManyRequests // a warning
+	}
+	return http.StatusOK
 }
 
 // releaseCommand returns a handler that calls action with the release in the path of the request.
@@ -234,27 +235,37 @@ func (d *drill) startApp(a *app, r *release) {
 	a.flaw = r.flawOn(a.host)
 	a.broken = a.flaw == dead
 
-	// The oracle must know if the host will fail requests while it gets traffic. That happens with
-	// a flaw that the health check cannot see. It also happens if the check of a broken server only
-	// warns, and this way to deploy does not roll back by itself.
-	failsUndetected := a.flaw == failsHalf || a.flaw == dropsPosts
-	brokenInTraffic := a.broken && d.fleet.checkWarns && !d.fleet.undoes()
-	if failsUndetected || brokenInTraffic {
+	if d.staysInTrafficWhileFailing(a) {
 		d.oracle.ReleaseBroke(a.host.id, time.Now())
 	}
-
 	if a.flaw == breaksLater {
-		start := a.starts
-		time.AfterFunc(lifeTime, func() {
-			d.updateApps(func() {
-				if a.starts == start { // it has not restarted since
-					d.breakApp(a)
-				}
-			})
-		})
+		d.scheduleBreak(a)
 	}
-
 	a.server = d.serve(a.host, ":8080", d.appHandler(a))
+}
+
+// staysInTrafficWhileFailing reports whether a web server that has just started will get requests
+// and fail them. The caller holds the lock of d.apps.
+func (d *drill) staysInTrafficWhileFailing(a *app) bool {
+	if a.flaw == failsHalf || a.flaw == dropsPosts {
+		return true // the health check cannot see these flaws
+	}
+	// If the check of a broken server only warns, the server gets traffic unless the deploy is
+	// rolled back automatically.
+	return a.broken && d.fleet.checkWarns && !d.fleet.undoes()
+}
+
+// scheduleBreak breaks a web server after lifeTime, unless it has restarted by then. The caller
+// holds the lock of d.apps.
+func (d *drill) scheduleBreak(a *app) {
+	startsSoFar := a.starts
+	time.AfterFunc(lifeTime, func() {
+		d.updateApps(func() {
+			if a.starts == startsSoFar {
+				d.breakApp(a)
+			}
+		})
+	})
 }
 
 // appHandler returns the pages of a web server: its two checks, /health and /queue, and /work for

@@ -95,59 +95,71 @@ type balancer struct {
 }
 
 // installBalancer sets up the load balancer from nothing, starts it, and lets users send requests.
-// It needs a site, which is the part of the proxy's configuration that listens, and a target block
-// in lbsync.hcl. Depending on the fleet, gossip-lbsync init writes both, or the operator does.
 func (d *drill) installBalancer() {
-	h := d.edge
+	if d.fleet.usesInit() {
+		d.installBalancerWithInit()
+	} else {
+		d.installBalancerByHand()
+	}
+}
+
+// installBalancerWithInit starts a proxy without any service, and lets gossip-lbsync init add web.
+func (d *drill) installBalancerWithInit() {
+	const noSite, noSyncBlocks = "", ""
+	d.writeBalancerFiles(noSite, noSyncBlocks)
+	d.startProxy()
+
 	kind := "haproxy"
-	config := haproxyConfig
+	if d.fleet.nginx {
+		kind = "nginx"
+	}
+	d.lbsync("init", kind, "-service", "web", "-listen", ":80", "-pid-file", d.path(d.edge, "balancer.pid"))
+	d.startSync()
+	d.awaitSync()
+	d.openBalancer()
+}
+
+// installBalancerByHand writes the whole configuration for web, and starts the load balancer.
+func (d *drill) installBalancerByHand() {
 	site := haproxySite
 	target := haproxyTarget
 	if d.fleet.nginx {
-		kind = "nginx"
-		config = nginxConfig
 		site = nginxSite
 		target = nginxTarget
 	}
 
+	serviceOptions := ""
+	switch {
+	case d.fleet.keepWhileUp:
+		serviceOptions = "\n  guard { keep_while_up = true }\n"
+	case d.fleet.failover:
+		serviceOptions = " failover = true "
+	}
+	syncBlocks := fmt.Sprintf("service \"web\" {%s}\n%s", serviceOptions, target)
+
+	d.writeBalancerFiles(site, syncBlocks)
+	d.lbsync("once", "-no-reload") // the proxy does not start without the file of its servers
+	d.startBalancer()
+}
+
+// writeBalancerFiles replaces the configuration of the proxy and of gossip-lbsync. site is the part
+// of the proxy's configuration that listens for requests. syncBlocks goes at the end of lbsync.hcl.
+func (d *drill) writeBalancerFiles(site, syncBlocks string) {
+	proxyConfig := haproxyConfig
+	if d.fleet.nginx {
+		proxyConfig = nginxConfig
+	}
 	backendLines := ""
 	if d.fleet.sticky {
 		backendLines = `"cookie SRV insert indirect nocache"`
 	}
 
-	byHand := "" // the blocks that the operator writes into lbsync.hcl
-	if d.fleet.usesInit() {
-		site = ""
-	} else {
-		serviceOptions := ""
-		switch {
-		case d.fleet.keepWhileUp:
-			serviceOptions = "\n  guard { keep_while_up = true }\n"
-		case d.fleet.failover:
-			serviceOptions = " failover = true "
-		}
-		byHand = fmt.Sprintf("service \"web\" {%s}\n%s", serviceOptions, target)
-	}
-
-	d.must(os.RemoveAll(d.path(h, "conf.d")))
-	d.must(os.Mkdir(d.path(h, "conf.d"), 0o755))
-	fill := strings.NewReplacer("DIR", d.path(h, ""), "LINES", backendLines, "SITE", site).Replace
-	d.write("edge/balancer.conf", fill(config))
-	syncConfig := fmt.Sprintf("state_dir = \"DIR/lbsync\"\nsource \"gossip\" {\n%s}\n%s", d.sourceOptions(), byHand)
+	d.must(os.RemoveAll(d.path(d.edge, "conf.d")))
+	d.must(os.Mkdir(d.path(d.edge, "conf.d"), 0o755))
+	fill := strings.NewReplacer("DIR", d.path(d.edge, ""), "LINES", backendLines, "SITE", site).Replace
+	d.write("edge/balancer.conf", fill(proxyConfig))
+	syncConfig := fmt.Sprintf("state_dir = \"DIR/lbsync\"\nsource \"gossip\" {\n%s}\n%s", d.sourceOptions(), syncBlocks)
 	d.write("edge/lbsync.hcl", fill(syncConfig))
-
-	if !d.fleet.usesInit() {
-		d.lbsync("once", "-no-reload") // the proxy does not start without the file of its servers
-		d.startBalancer()
-		return
-	}
-
-	// gossip-lbsync init adds the service to a proxy that already runs.
-	d.startProxy()
-	d.lbsync("init", kind, "-service", "web", "-listen", ":80", "-pid-file", d.path(h, "balancer.pid"))
-	d.startSync()
-	d.awaitSync()
-	d.openBalancer()
 }
 
 // awaitSync waits for the first update by gossip-lbsync. With systemd, init starts it and waits for that.

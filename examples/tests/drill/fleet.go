@@ -88,21 +88,7 @@ func chooseFleet(r *rand.Rand, p procedure, seed uint64) fleet {
 		chooseLossFleet(r, &f, seed)
 	}
 
-	// Prepare a second candidate: the same fleet in the recommended set-up, with an invitation.
-	recommended := f
-	invited(&recommended)
-	if p.require != nil {
-		p.require(&f)
-		p.require(&recommended)
-	}
-
-	// Three of four drills use the recommended set-up, unless p.require has turned a part of it
-	// off. This choice has its own random source, so it does not shift the later draws from r.
-	byHand := newRandom(spec{procedure: p.name + " set-up", seed: seed}).IntN(4) == 0
-	fitsProcedure := recommended.invited && recommended.named && recommended.keyed
-	if !byHand && fitsProcedure {
-		f = recommended
-	}
+	f = chooseSetUp(f, p, seed)
 
 	if f.shares { // so that the fixed seeds cover both load balancers
 		f.nginx = seed%2 == 0
@@ -115,6 +101,30 @@ func chooseFleet(r *rand.Rand, p procedure, seed uint64) fleet {
 	// if the cluster has a name or a key.
 	f.bootWrites = f.bootWrites && (f.named || f.keyed)
 	return f
+}
+
+// chooseSetUp decides whether a fleet is set up by hand or with an invitation, which is the
+// recommended way. It returns the fleet with that set-up, and with what the procedure requires.
+func chooseSetUp(drawn fleet, p procedure, seed uint64) fleet {
+	recommended := drawn
+	invited(&recommended)
+	if p.require != nil {
+		p.require(&drawn)
+		p.require(&recommended)
+	}
+
+	fitsProcedure := recommended.invited && recommended.named && recommended.keyed
+	if !fitsProcedure { // p.require has turned off a part of the recommended set-up
+		return drawn
+	}
+
+	// Three of four drills use the recommended set-up. This choice has its own random source, so
+	// that it does not shift the other draws of the drill.
+	random := newRandom(spec{procedure: p.name + " set-up", seed: seed})
+	if random.IntN(4) == 0 {
+		return drawn
+	}
+	return recommended
 }
 
 // keepsData reports whether the entries survive if all agents stop.

@@ -96,34 +96,12 @@ func main() {
 // specs returns the drills that the options select: first those of -long and -fixed, and then
 // drills with consecutive seeds, until -count or -time is reached.
 func (o options) specs() iter.Seq[spec] {
-	names := procedureNames(o.procedure)
-	// Without a limit, -seed alone means one drill, and no seed means ten minutes.
-	if o.count == 0 && o.duration == 0 && !o.fixed {
-		if o.seed != 0 {
-			o.count = 1
-		} else {
-			o.duration = 10 * time.Minute
-		}
-	}
-	if o.seed == 0 {
-		o.seed = uint64(time.Now().UnixMilli())
-	}
+	o = o.withDefaults()
 	if isTwin(o.procedure) {
 		return slices.Values(twinSpecs(o.procedure, o.seed, o.count))
 	}
-
-	var first []spec
-	for _, name := range names {
-		if o.long {
-			first = append(first, spec{name, o.seed, longWatch})
-		}
-		if o.fixed {
-			p, _ := findProcedure(name)
-			for seed := uint64(1); seed <= p.fixedSeeds(); seed++ {
-				first = append(first, spec{name, seed, o.watch})
-			}
-		}
-	}
+	names := procedureNames(o.procedure)
+	first := o.longAndFixedSpecs(names)
 
 	return func(yield func(spec) bool) {
 		start := time.Now()
@@ -133,16 +111,7 @@ func (o options) specs() iter.Seq[spec] {
 			}
 		}
 
-		wantsMore := func(started int) bool {
-			if o.count != 0 {
-				return started < o.count
-			}
-			return time.Since(start) < o.duration
-		}
-		for n := 0; wantsMore(n); n++ {
-			if o.duration > 0 && time.Since(start) > o.duration {
-				return // -time also ends a run with -count
-			}
+		for n := 0; o.wantsMore(n, start); n++ {
 			seed := o.seed + uint64(n)
 			name := names[seed%uint64(len(names))]
 			if !yield(spec{name, seed, o.watch}) {
@@ -150,6 +119,51 @@ func (o options) specs() iter.Seq[spec] {
 			}
 		}
 	}
+}
+
+// withDefaults fills in the limit and the first seed, if the user has omitted them.
+func (o options) withDefaults() options {
+	hasLimit := o.count != 0 || o.duration != 0 || o.fixed
+	if !hasLimit {
+		if o.seed != 0 {
+			o.count = 1
+		} else {
+			o.duration = 10 * time.Minute
+		}
+	}
+	if o.seed == 0 {
+		o.seed = uint64(time.Now().UnixMilli())
+	}
+	return o
+}
+
+// longAndFixedSpecs returns the drills that -long and -fixed select for the named procedures.
+func (o options) longAndFixedSpecs(names []string) []spec {
+	var specs []spec
+	for _, name := range names {
+		if o.long {
+			specs = append(specs, spec{name, o.seed, longWatch})
+		}
+		if o.fixed {
+			p, _ := findProcedure(name)
+			for seed := uint64(1); seed <= p.fixedSeeds(); seed++ {
+				specs = append(specs, spec{name, seed, o.watch})
+			}
+		}
+	}
+	return specs
+}
+
+// wantsMore reports whether -count and -time allow another drill. If both are set, the limit that
+// is reached first ends the run.
+func (o options) wantsMore(drillsSoFar int, start time.Time) bool {
+	if o.count == 0 {
+		return time.Since(start) < o.duration
+	}
+	if drillsSoFar >= o.count {
+		return false
+	}
+	return o.duration <= 0 || time.Since(start) <= o.duration
 }
 
 // supported returns why drills cannot run on this machine, or nil if they can.
@@ -230,21 +244,15 @@ func (o options) withPrograms() (options, error) {
 // each calls run for the selected drills, side by side as far as the machine allows.
 func (o options) each(ctx context.Context, run func(spec)) {
 	var running sync.WaitGroup
-	// A twin drill, which compares gossip with fixed addresses, uses little CPU at first. The test
-	// for a busy machine below would let too many of them start.
+	// A twin drill, which compares gossip with fixed addresses, uses little CPU at first. So
+	// awaitSpareCPU alone would let too many of them start.
 	if isTwin(o.procedure) {
 		o.parallel = min(o.parallel, 6*runtime.NumCPU())
 	}
 
 	slots := make(chan struct{}, o.parallel)
 	for s := range o.specs() {
-		// Wait while the machine is busy, unless only few drills run.
-		for {
-			overloaded := busy() // takes a second
-			if !overloaded || len(slots) < minParallel || ctx.Err() != nil {
-				break
-			}
-		}
+		awaitSpareCPU(ctx, slots)
 		slots <- struct{}{}
 		if ctx.Err() != nil {
 			break
@@ -255,6 +263,17 @@ func (o options) each(ctx context.Context, run func(spec)) {
 		})
 	}
 	running.Wait()
+}
+
+// awaitSpareCPU waits until the machine is not busy, fewer than minParallel drills run, or ctx
+// ends. slots has one element for each running drill.
+func awaitSpareCPU(ctx context.Context, slots <-chan struct{}) {
+	for {
+		overloaded := busy() // takes a second
+		if !overloaded || len(slots) < minParallel || ctx.Err() != nil {
+			return
+		}
+	}
 }
 
 // runAll runs the selected drills, and prints the report of each and a summary. It returns an error
@@ -313,31 +332,16 @@ func runOne(interrupted context.Context, o options, s spec) (report string, pass
 	ctx, cancel := context.WithTimeout(interrupted, limit)
 	defer cancel()
 
-	// Prepare the directory, the namespaces and the paths for the child.
-	stage, err1 := harness.New(o.bin)
-	self, err2 := os.Executable()
-	attributes, err3 := isolated()
-	modules, err4 := filepath.Abs(o.modules)
-	earlier, err5 := filepath.Abs(o.earlier)
-	if err := errors.Join(err1, err2, err3, err4, err5); err != nil {
+	cmd, stage, err := prepareChild(ctx, o, s)
+	if err != nil {
 		return fmt.Sprintf("FAIL %s: %v\n", s, err), false
 	}
-
-	// The shell is the init process. As on a real host, it reaps the orphans of killed handlers.
-	cmd := exec.CommandContext(ctx, "/bin/sh", "-c", `"$@"; exit $?`, "init", self,
-		"-inside", stage.Dir, "-bin", stage.Bin, "-modules", modules, "-earlier", earlier,
-		"-procedure", s.procedure, "-seed", fmt.Sprint(s.seed), "-watch", s.watch.String())
 	var steps, verdict strings.Builder
 	cmd.Stdout = &steps
 	cmd.Stderr = &verdict
-	cmd.SysProcAttr = attributes
-	// The programs get no proxy or token of the caller. As on a host with one processor, they spend no
-	// time on waking idle threads.
-	cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "GOMAXPROCS=1"}
 
-	// The first line of the child's standard error is its verdict.
 	start := time.Now()
-	err := cmd.Run()
+	err = cmd.Run()
 	summary, details, _ := strings.Cut(verdict.String(), "\n")
 	if err == nil || interrupted.Err() != nil {
 		stage.Close()
@@ -357,4 +361,26 @@ func runOne(interrupted context.Context, o options, s spec) (report string, pass
 	}
 	return fmt.Sprintf("FAIL %s: %s\n%s%s  Logs and data: %s\n  Repeat: %s\n\n",
 		s, summary, &steps, details, stage.Dir, repeat), false
+}
+
+// prepareChild creates the stage of a drill, and the command that runs the drill in new namespaces.
+func prepareChild(ctx context.Context, o options, s spec) (*exec.Cmd, *harness.Stage, error) {
+	stage, stageErr := harness.New(o.bin)
+	self, selfErr := os.Executable()
+	attributes, attributesErr := isolated()
+	modules, modulesErr := filepath.Abs(o.modules)
+	earlier, earlierErr := filepath.Abs(o.earlier)
+	if err := errors.Join(stageErr, selfErr, attributesErr, modulesErr, earlierErr); err != nil {
+		return nil, nil, err
+	}
+
+	// The shell is the init process. As on a real host, it reaps the orphans of killed handlers.
+	cmd := exec.CommandContext(ctx, "/bin/sh", "-c", `"$@"; exit $?`, "init", self,
+		"-inside", stage.Dir, "-bin", stage.Bin, "-modules", modules, "-earlier", earlier,
+		"-procedure", s.procedure, "-seed", fmt.Sprint(s.seed), "-watch", s.watch.String())
+	cmd.SysProcAttr = attributes
+	// A new environment keeps the caller's proxy and token from the programs. With GOMAXPROCS=1,
+	// they spend no time on waking idle threads.
+	cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "GOMAXPROCS=1"}
+	return cmd, stage, nil
 }

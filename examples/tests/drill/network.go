@@ -133,18 +133,15 @@ func (n *network) serveNames(conn net.PacketConn) {
 	}
 }
 
-// answer returns the reply to a DNS query, with A or SRV records, or nil for a malformed query.
-func (n *network) answer(query []byte) []byte {
-	const (
-		header   = 12 // bytes before the question
-		typeA    = 1
-		typeSRV  = 33
-		nxdomain = 3
-	)
+// dnsHeaderSize is the number of bytes before the question of a DNS message.
+const dnsHeaderSize = 12
 
-	// Parse the question. Each label of its name follows its length.
+// parseQuestion returns the bytes of the question in a DNS query, and the name that it asks for, in
+// lower case. ok is false if the query ends too early.
+func parseQuestion(query []byte) (question []byte, name string, ok bool) {
+	// Each label of the name follows a byte with its length.
 	var labels []string
-	end := header
+	end := dnsHeaderSize
 	for end < len(query) && query[end] != 0 {
 		next := min(end+1+int(query[end]), len(query))
 		labels = append(labels, string(query[end+1:next]))
@@ -152,17 +149,31 @@ func (n *network) answer(query []byte) []byte {
 	}
 	end += 5 // the root label, the type and the class
 	if end > len(query) {
+		return nil, "", false
+	}
+	return query[dnsHeaderSize:end], strings.ToLower(strings.Join(labels, ".")), true
+}
+
+// answer returns the reply to a DNS query, with A or SRV records, or nil for a malformed query.
+func (n *network) answer(query []byte) []byte {
+	const (
+		typeA    = 1
+		typeSRV  = 33
+		nxdomain = 3
+	)
+
+	question, name, ok := parseQuestion(query)
+	if !ok {
 		return nil
 	}
-	name := strings.ToLower(strings.Join(labels, "."))
-	kind := query[end-3] // the low byte of the type
+	kind := question[len(question)-3] // the low byte of the type
 
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	values := n.records[name]
 
 	// The reply has the ID of the query, the flags of an authoritative answer, and the question.
-	reply := append([]byte{query[0], query[1], 0x85, 0x80, 0, 1, 0, 0, 0, 0, 0, 0}, query[header:end]...)
+	reply := append([]byte{query[0], query[1], 0x85, 0x80, 0, 1, 0, 0, 0, 0, 0, 0}, question...)
 	if len(values) == 0 {
 		reply[3] |= nxdomain
 	}
@@ -183,10 +194,10 @@ func (n *network) answer(query []byte) []byte {
 			continue // the name has no record of this type
 		}
 
-		reply[7]++                           // the number of answers
-		reply = append(reply, 0xc0, header)  // a pointer to the name in the question
-		reply = append(reply, 0, kind, 0, 1) // the type, and the class IN
-		reply = append(reply, 0, 0, 0, 0)    // the TTL
+		reply[7]++                                 // the number of answers
+		reply = append(reply, 0xc0, dnsHeaderSize) // a pointer to the name in the question
+		reply = append(reply, 0, kind, 0, 1)       // the type, and the class IN
+		reply = append(reply, 0, 0, 0, 0)          // the TTL
 		reply = append(reply, 0, byte(len(data)))
 		reply = append(reply, data...)
 	}

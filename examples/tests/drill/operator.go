@@ -344,10 +344,15 @@ func (d *drill) disturb(h *host) {
 		d.boot(d.newHosts(h.cluster, 1)...)
 	}
 
-	if d.fleet.writes == 0 || d.chance(3) {
-		return
+	if d.fleet.writes != 0 && !d.chance(3) {
+		d.fleet.writes--
+		d.writeRandomEntry(h)
 	}
-	d.fleet.writes--
+}
+
+// writeRandomEntry lets a client create, overwrite or delete an entry in the cluster of h. It does
+// nothing if no agent of that cluster runs.
+func (d *drill) writeRandomEntry(h *host) {
 	c := h.cluster
 	if h.agent == nil { // the agent is stopped, so the client uses another one
 		var running []*host

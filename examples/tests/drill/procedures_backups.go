@@ -190,22 +190,14 @@ func restoreAll(d *drill) {
 	d.settle()
 	d.checkRestored(h, before, valid, revoked)
 
-	d.step(nil, "# all hosts are destroyed")
-	d.powerOff(hosts...)
-	d.killBalancer()
-	for _, h := range hosts {
-		d.wipe(h)
-		d.must(os.RemoveAll(d.path(h, configDir)))
-		h.settings = settings{}
-	}
-	d.must(os.RemoveAll(d.path(d.edge, "lbsync")))
+	d.destroyAll(hosts)
 
 	if d.chanceUnlessFixed(2) { // a boot script starts them with the old invitation
 		d.boot(hosts...)
 		restore(h, nil, "-found")
 	} else { // new machines: the backup sets up the first, which then invites the others
-		for _, h := range hosts {
-			h.addr = d.newAddress()
+		for _, replaced := range hosts {
+			replaced.addr = d.newAddress()
 		}
 		d.powerOn(h)
 		d.setUpHost(h, "restore", "-yes", file)
@@ -222,4 +214,17 @@ func restoreAll(d *drill) {
 	d.installBalancer()
 	d.settle()
 	d.checkRestored(hosts[1], before, valid, revoked)
+}
+
+// destroyAll powers off the hosts and the load balancer, and deletes their data and settings.
+func (d *drill) destroyAll(hosts []*host) {
+	d.step(nil, "# all hosts are destroyed")
+	d.powerOff(hosts...)
+	d.killBalancer()
+	for _, h := range hosts {
+		d.wipe(h)
+		d.must(os.RemoveAll(d.path(h, configDir)))
+		h.settings = settings{}
+	}
+	d.must(os.RemoveAll(d.path(d.edge, "lbsync")))
 }

@@ -189,39 +189,38 @@ func rebuildSeeds(d *drill) {
 // seeds one at a time, and then retires the old seeds. A careless operator forgets one host.
 func replaceSeeds(d *drill) {
 	c := d.prod
-	old := d.someSeeds()
-	rest := d.shuffled(d.members(c)) // the hosts that need the new list
-	hosts := d.newHosts(c, len(old))
-	seeds := append(without(c.seeds, old...), hosts...)
+	oldSeeds := d.someSeeds()
+	needNewList := d.shuffled(d.members(c))
+	newSeeds := d.newHosts(c, len(oldSeeds))
+	newList := append(without(c.seeds, oldSeeds...), newSeeds...)
 	c.seedList = "new-" + c.id
 
-	// If the new hosts list only each other as seeds, they found a cluster of their own, and the
-	// other hosts bring the entries along on their disks. That cannot work without disks, so then
-	// the new hosts first join through the old seeds. They also do so in a fleet with invitations,
-	// and in one of four other drills.
 	joinOldSeeds := d.chance(4) || !d.fleet.keepsData() || d.fleet.invited
 	if joinOldSeeds {
-		d.boot(hosts...)
-		d.awaitReady(hosts...)
-		d.publishSeeds(c, seeds...)
-		rest = append(rest, hosts...)
+		// The new seeds boot with the old list, and get the new one later, like all other hosts.
+		d.boot(newSeeds...)
+		d.awaitReady(newSeeds...)
+		d.publishSeeds(c, newList...)
+		needNewList = append(needNewList, newSeeds...)
 	} else {
-		d.publishSeeds(c, seeds...)
-		d.boot(hosts...)
-		d.awaitReady(hosts...)
+		// The new seeds boot with the new list. If it has no old host, they found a cluster of
+		// their own. The other hosts then bring the entries along, so they must keep their data.
+		d.publishSeeds(c, newList...)
+		d.boot(newSeeds...)
+		d.awaitReady(newSeeds...)
 	}
-	for _, h := range hosts {
+	for _, h := range newSeeds {
 		d.disturb(h)
 	}
 
-	forgotten := d.pick(rest)
+	forgotten := d.pick(needNewList)
 	if d.fleet.careless {
 		d.mistake(forgotten.id+" keeps the old seeds", func() { d.restart(forgotten) })
-		rest = without(rest, forgotten)
+		needNewList = without(needNewList, forgotten)
 	}
-	d.roll(rest)
+	d.roll(needNewList)
 	d.settle()
 
 	const leave = true
-	d.retire(leave, old...)
+	d.retire(leave, oldSeeds...)
 }

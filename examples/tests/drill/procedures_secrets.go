@@ -57,8 +57,8 @@ func encryptCluster(d *drill) {
 	// In one round, a careless operator skips one host, or gives it a wrong key.
 	faultyRound := pick(d.random, modes...)
 	victim := d.pick(d.members(c))
-	wrongKey := d.chance(2)
-	wrong := d.newKeyring()
+	getsWrongKey := d.chance(2)
+	otherKeyring := d.newKeyring()
 
 	for _, mode := range modes {
 		c.settings.encryptMode = mode
@@ -66,10 +66,10 @@ func encryptCluster(d *drill) {
 		if d.fleet.careless && mode == faultyRound {
 			hosts = without(hosts, victim)
 			correct := func() { d.restart(victim) }
-			if wrongKey {
+			if getsWrongKey {
 				d.mistake(victim.id+" gets another key", correct)
 				s := c.settings
-				s.keys = wrong
+				s.keys = otherKeyring
 				d.stop(victim)
 				d.configure(victim, s)
 				d.start(victim)
@@ -112,7 +112,8 @@ func rotateKey(d *drill) {
 	if d.fleet.careless {
 		d.stop(absent)
 		if d.fleet.leaveOnTerminate {
-			// The manual: a host that has left gets the current keyring file before it joins again.
+			// The host has left the cluster. It returns after the rotation, and first gets the
+			// current keyring file, as the manual says.
 			defer func() {
 				d.configure(absent, c.settings)
 				d.start(absent)
@@ -126,36 +127,43 @@ func rotateKey(d *drill) {
 		}
 	}
 
-	steps := [][]string{{"keys", "-install", key}, {"keys", "-use", key}, {"keys", "-remove", old[0]}}
-	for _, step := range steps {
-		// After a failure, the operator corrects the mistake, installs the key again, and retries.
-		for d.try(h, step...).Code != 0 {
-			corrected := d.correctMistake()
-			if !corrected && time.Now().After(d.oracle.Due()) {
-				d.failStuck(h, "cannot replace the key")
-			}
-			time.Sleep(time.Second)
-			d.try(h, steps[0]...)
-		}
-
-		// The running agents have rewritten their keyring files. Record the new keys as the settings
-		// of these hosts, and of the cluster, from which new hosts get theirs.
-		c.settings.keys = d.readKeyring(h)
-		if d.fleet.invited {
-			c.settings.invitation = d.invite(h)
-		}
-		for _, m := range d.members(c) {
-			if m.agent != nil {
-				m.settings.keys = c.settings.keys
-				m.settings.invitation = c.settings.invitation
-			}
-		}
+	for _, step := range [][]string{{"keys", "-install", key}, {"keys", "-use", key}, {"keys", "-remove", old[0]}} {
+		d.runKeyStep(h, step, key)
+		d.recordKeyring(c, h)
 		d.disturb(h)
 		d.awaitReady(without(d.members(c), absent)...)
 	}
 
-	d.restart(h) // with the file that it has saved
+	d.restart(h) // the agent must start with the keyring file that it has saved
 	d.verify(h)
+}
+
+// runKeyStep repeats a command of a key rotation until it succeeds. After each failure, the
+// operator corrects any mistake, and installs newKey again.
+func (d *drill) runKeyStep(h *host, args []string, newKey string) {
+	for d.try(h, args...).Code != 0 {
+		corrected := d.correctMistake()
+		if !corrected && time.Now().After(d.oracle.Due()) {
+			d.failStuck(h, "cannot replace the key")
+		}
+		time.Sleep(time.Second)
+		d.try(h, "keys", "-install", newKey)
+	}
+}
+
+// recordKeyring is called after the running agents have rewritten their keyring files. It copies
+// the keys of h into the settings of these hosts, and into the cluster's settings for new hosts.
+func (d *drill) recordKeyring(c *cluster, h *host) {
+	c.settings.keys = d.readKeyring(h)
+	if d.fleet.invited {
+		c.settings.invitation = d.invite(h)
+	}
+	for _, m := range d.members(c) {
+		if m.agent != nil {
+			m.settings.keys = c.settings.keys
+			m.settings.invitation = c.settings.invitation
+		}
+	}
 }
 
 // rotateTokens replaces the tokens of the operator and of gossip-lbsync: the hosts get the new

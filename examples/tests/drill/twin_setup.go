@@ -183,56 +183,74 @@ func (t *twin) serverLines(r *route, format string, port int) (lines string) {
 	return lines
 }
 
-// startProxies starts the HAProxy, nginx and twemproxy that the routes need, once for each side.
-// Those of the twin get fixed servers. Those of gossip are set up by gossip-lbsync init, or by the
-// recipe of the manual.
-func (t *twin) startProxies() {
-	const checked = "    server %s %s:%d check\n"
-	config := fmt.Sprintf("state_dir = %q\nsource \"gossip\" {}\n", t.path(t.edge, "lbsync"))
-	sites := map[string]string{} // the configuration of the twin, by program
-	var inits [][]string         // commands of gossip-lbsync: init PROGRAM ...
-	var rings []*route           // the routes through twemproxy
+// proxyPlan lists what the routes of a drill need from HAProxy, nginx and twemproxy.
+type proxyPlan struct {
+	twinSites map[string]string // the twin's configuration with fixed servers, by program
+	inits     []proxyInit
+	rings     []*route // the routes through twemproxy
+}
 
-	// Collect what each route needs. The twin's proxy listens one port above gossip's, and so do
-	// its web servers. Both sides share the Redis primary.
+// proxyInit is a call of gossip-lbsync init, which adds a route to a proxy on gossip's side.
+type proxyInit struct {
+	program string
+	flags   []string
+}
+
+// planProxies returns what the routes need. The twin's proxies and web servers listen one port
+// above gossip's. Both sides share the Redis primary.
+func (t *twin) planProxies() proxyPlan {
+	const haproxyServer = "    server %s %s:%d check\n"
+	const nginxServer = "        server %[2]s:%[3]d;\n"
+
+	plan := proxyPlan{twinSites: map[string]string{}}
 	for _, r := range t.routes {
-		args := []string{"-service", r.service, "-listen", fmt.Sprint("127.0.0.1:", r.listen)}
+		flags := []string{"-service", r.service, "-listen", fmt.Sprint("127.0.0.1:", r.listen)}
 		switch r.row {
 		case static.HAProxy:
-			sites["haproxy"] += fmt.Sprintf(staticWeb, r.listen+1, t.serverLines(r, checked, r.port+1))
-			inits = append(inits, append([]string{"init", "haproxy"}, args...))
+			plan.twinSites["haproxy"] += fmt.Sprintf(staticWeb, r.listen+1, t.serverLines(r, haproxyServer, r.port+1))
+			plan.inits = append(plan.inits, proxyInit{"haproxy", flags})
 		case static.Primary:
-			sites["haproxy"] += fmt.Sprintf(staticPrimary, r.listen+1, t.serverLines(r, checked, r.port))
-			inits = append(inits, append([]string{"init", "haproxy", "-mode", "tcp"}, args...))
+			plan.twinSites["haproxy"] += fmt.Sprintf(staticPrimary, r.listen+1, t.serverLines(r, haproxyServer, r.port))
+			plan.inits = append(plan.inits, proxyInit{"haproxy", append([]string{"-mode", "tcp"}, flags...)})
 		case static.Nginx:
-			sites["nginx"] = fmt.Sprintf(staticSite, r.listen+1, t.serverLines(r, "        server %[2]s:%[3]d;\n", r.port+1))
-			inits = append(inits, append([]string{"init", "nginx"}, args...))
+			plan.twinSites["nginx"] = fmt.Sprintf(staticSite, r.listen+1, t.serverLines(r, nginxServer, r.port+1))
+			plan.inits = append(plan.inits, proxyInit{"nginx", flags})
 		case static.Redis, static.Memcached:
-			rings = append(rings, r)
+			plan.rings = append(plan.rings, r)
 		}
 	}
-	if len(inits)+len(rings) == 0 {
+	return plan
+}
+
+// startProxies starts the HAProxy, nginx and twemproxy that the routes need, once for each side.
+func (t *twin) startProxies() {
+	plan := t.planProxies()
+	if len(plan.inits) == 0 && len(plan.rings) == 0 {
 		return // no route has a proxy
 	}
 
-	for kind, site := range sites {
-		t.startOwnProxy(kind, "static-"+kind, site) // for the twin
-		t.startOwnProxy(kind, kind, "")             // for gossip; init adds its site
+	for program, site := range plan.twinSites {
+		t.startOwnProxy(program, "static-"+program, site) // for the twin
+		t.startOwnProxy(program, program, "")             // for gossip, still without a site
 	}
 
+	// On gossip's side, gossip-lbsync init sets up HAProxy and nginx. The configuration for
+	// twemproxy comes from a recipe in the manual.
+	config := fmt.Sprintf("state_dir = %q\nsource \"gossip\" {}\n", t.path(t.edge, "lbsync"))
 	file := t.write("edge/lbsync.hcl", config)
-	for _, args := range inits {
-		kind := args[1]
-		t.lbsync(append(args, "-pid-file", t.path(t.edge, kind+"/balancer.pid"))...)
+	for _, call := range plan.inits {
+		args := append([]string{"init", call.program}, call.flags...)
+		args = append(args, "-pid-file", t.path(t.edge, call.program+"/balancer.pid"))
+		t.lbsync(args...)
 	}
-	for _, r := range rings {
+	for _, r := range plan.rings {
 		t.write("edge/lbsync.hcl", t.read(file)+t.ringTarget(r))
 	}
-
 	t.startSync()
 	t.awaitSync()
-	for _, r := range rings {
-		t.startFixedRing(r)
+
+	for _, r := range plan.rings {
+		t.startFixedRing(r) // for the twin
 	}
 }
 

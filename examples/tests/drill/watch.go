@@ -182,31 +182,30 @@ func (d *drill) watch(h *host) {
 			d.failOn(d.oracle.LookedUp(h.id, h.ns.lookUpKey("app/only-"+h.cluster.id)))
 		}
 	})
-	h.stopWatching = stopPolling
 
-	// A drill that deploys through a key also follows that key.
+	// A drill either deploys or loses hosts, so there is at most one more watcher.
+	stopExtra := func() {}
 	if d.fleet.way.usesKey() {
-		stopFollowing := d.followRelease(h)
-		h.stopWatching = func() {
-			stopPolling()
-			stopFollowing()
-		}
+		stopExtra = d.followRelease(h)
+	}
+	if d.fleet.losses {
+		stopExtra = d.pollDNS(h)
 	}
 
-	// A drill that loses hosts also polls DNS, most often on the load balancer's host. Such a drill
-	// has no deploys, so stopWatching has no followRelease to stop.
-	if !d.fleet.losses {
-		return
+	h.stopWatching = func() {
+		stopPolling()
+		stopExtra()
 	}
+}
+
+// pollDNS shows the oracle the DNS answers of an agent. It asks most often on the load balancer's
+// host.
+func (d *drill) pollDNS(h *host) (stop func()) {
 	interval := pollInterval
 	if h == d.edge {
 		interval = requestInterval
 	}
-	stopAsking := every(interval, func() { d.judgeDNS(h) })
-	h.stopWatching = func() {
-		stopPolling()
-		stopAsking()
-	}
+	return every(interval, func() { d.judgeDNS(h) })
 }
 
 // survey looks at all agents, and returns what is not yet as the operator means it to be.

@@ -84,19 +84,12 @@ func (f *Fleet) AddHost(ctx context.Context) (*Host, error) {
 	h.Install = f.stage.Path(h.Name + "/install")
 	f.Hosts = append(f.Hosts, h)
 
-	web, err1 := loopback.FreeAddr(harness.Loopback(1))
-	rpc, err2 := loopback.FreeAddr(harness.Loopback(1))
-	self, err3 := os.Executable()
+	web, webErr := loopback.FreeAddr(harness.Loopback(1))
+	rpc, rpcErr := loopback.FreeAddr(harness.Loopback(1))
 	h.Web = web
 	h.CLI = f.stage.Program("gossip") + " -rpc-addr=" + rpc
-
-	// Write the files of the host. Its web server is this program; see RunWebServer.
-	_, err4 := f.stage.Write(h.Name+"/address", web)
-	service, err5 := f.stage.Write(h.Name+"/web.hcl", fmt.Sprintf(definition, harness.Port(web), web))
-	_, err6 := f.stage.Write(h.Name+"/install", install)
-	err7 := os.Chmod(h.Install, 0o755)
-	err8 := os.Symlink(self, h.path("server"))
-	err := errors.Join(err1, err2, err3, err4, err5, err6, err7, err8)
+	service, filesErr := f.writeHostFiles(h)
+	err := errors.Join(webErr, rpcErr, filesErr)
 	if err != nil {
 		return nil, err
 	}
@@ -111,6 +104,18 @@ func (f *Fleet) AddHost(ctx context.Context) (*Host, error) {
 	}
 	h.Agent, err = f.stage.StartAgent(ctx, harness.AgentConfig{Name: h.Name, RPC: rpc, Args: args})
 	return h, err
+}
+
+// writeHostFiles writes the files of a host, and returns the path of its service definition. The
+// host's web server is a link to this program; see RunWebServer.
+func (f *Fleet) writeHostFiles(h *Host) (string, error) {
+	self, selfErr := os.Executable()
+	_, addressErr := f.stage.Write(h.Name+"/address", h.Web)
+	service, serviceErr := f.stage.Write(h.Name+"/web.hcl", fmt.Sprintf(definition, harness.Port(h.Web), h.Web))
+	_, installErr := f.stage.Write(h.Name+"/install", install)
+	chmodErr := os.Chmod(h.Install, 0o755)
+	linkErr := os.Symlink(self, h.path("server"))
+	return service, errors.Join(selfErr, addressErr, serviceErr, installErr, chmodErr, linkErr)
 }
 
 const definition = `service {

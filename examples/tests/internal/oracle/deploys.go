@@ -152,21 +152,8 @@ func (o *Oracle) Restarting(id, release string, bad bool) *Finding {
 	if f := s.judgeWanted(id, "starts", release); f != nil {
 		return f
 	}
-
-	// At most d.Reach hosts may start the release of the current deploy. For a good release, each
-	// host counts. For a bad release, only those hosts count on which it is bad.
-	d := s.current
-	if release == d.Release && bad == d.Bad {
-		s.reached[id] = true
-		if d.Reach > 0 && len(s.reached) > d.Reach {
-			kind := WrongRelease
-			if bad {
-				kind = BadRelease
-			}
-			reached := slices.Sorted(maps.Keys(s.reached))
-			return newFinding(kind, id, "starts %s, which has now reached %v instead of at most %d",
-				release, reached, d.Reach)
-		}
+	if f := s.judgeReach(id, release, bad); f != nil {
+		return f
 	}
 
 	// A host that boots during the deploy has had no traffic, so its restart takes no capacity away.
@@ -175,6 +162,31 @@ func (o *Oracle) Restarting(id, release string, bad bool) *Finding {
 		return newFinding(LostCapacity, id, "restarts, so %v restart at once instead of at most %d", down, limit)
 	}
 	return nil
+}
+
+// judgeReach counts a host that starts the release of the current deploy. It returns a finding if
+// more hosts have started it than the deploy's Reach allows.
+func (s *deploys) judgeReach(id, release string, badOnHost bool) *Finding {
+	d := s.current
+	if release != d.Release {
+		return nil
+	}
+	// A bad release may work on some hosts. These do not count against its limit.
+	if badOnHost != d.Bad {
+		return nil
+	}
+
+	s.reached[id] = true
+	if d.Reach <= 0 || len(s.reached) <= d.Reach {
+		return nil
+	}
+
+	kind := WrongRelease
+	if badOnHost {
+		kind = BadRelease
+	}
+	reached := slices.Sorted(maps.Keys(s.reached))
+	return newFinding(kind, id, "starts %s, which has now reached %v instead of at most %d", release, reached, d.Reach)
 }
 
 // Restarted records that a host runs a release.

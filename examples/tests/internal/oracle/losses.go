@@ -298,10 +298,7 @@ func (o *Oracle) Answered(id string, a Answer) *Finding {
 func (o *Oracle) judgeDead(id, other string, a Answer) *Finding {
 	agent := o.hosts[id]
 	h := o.hosts[other]
-	since := h.lostAt // since when the host is unreachable: by a power loss, or by a cut of all ports
-	if since.IsZero() && o.apart(id, other) && !o.losses.cut.GossipOnly {
-		since = o.losses.cut.at
-	}
+	since := o.unreachableSince(id, other)
 	// There is nothing to judge if the host is reachable, or if the agent is so isolated that it
 	// may keep its last known instances.
 	if since.IsZero() || o.mayHold(id, other, a.Asked) {
@@ -329,6 +326,18 @@ func (o *Oracle) judgeDead(id, other string, a Answer) *Finding {
 			other, since.Format(time.TimeOnly), a.Web)
 	}
 	return nil
+}
+
+// unreachableSince returns when host other lost power, or else when a cut of all ports separated it
+// from host id. It returns the zero time if id can reach it.
+func (o *Oracle) unreachableSince(id, other string) time.Time {
+	if lostAt := o.hosts[other].lostAt; !lostAt.IsZero() {
+		return lostAt
+	}
+	if o.apart(id, other) && !o.losses.cut.GossipOnly {
+		return o.losses.cut.at
+	}
+	return time.Time{}
 }
 
 // mayHold reports whether the agent id may keep the unreachable host other in its answers. It may
@@ -368,22 +377,29 @@ func (o *Oracle) judgeWorking(id, other string, a Answer) *Finding {
 		return nil
 	}
 
-	// An agent must list a host that it reaches once it has run for long enough. An agent that has
-	// started without seeds must do so as soon as it answers at all.
-	if !o.apart(id, other) {
-		answersWithoutSeeds := agent.seedless && !a.refuses()
-		if o.steady(agent, a.Asked) || answersWithoutSeeds {
-			return newFinding(LostAddress, id, "does not list %s, which it reaches: %v", other, a.Web)
-		}
-		return nil
+	if o.apart(id, other) {
+		return o.judgeMissingAcrossCut(id, other, a)
 	}
 
-	// A network cut separates the agent from the host. An agent on the larger side may drop the
-	// host. So may an agent on the smaller side, if it is not alone there and all ports are cut.
+	// The agent reaches the host, so it must list it once the agent has run for long enough. An
+	// agent that has started without seeds must do so as soon as it answers at all.
+	answersWithoutSeeds := agent.seedless && !a.refuses()
+	if o.steady(agent, a.Asked) || answersWithoutSeeds {
+		return newFinding(LostAddress, id, "does not list %s, which it reaches: %v", other, a.Web)
+	}
+	return nil
+}
+
+// judgeMissingAcrossCut judges an answer of the agent on host id that lacks host other, which works
+// but is on the far side of a network cut.
+func (o *Oracle) judgeMissingAcrossCut(id, other string, a Answer) *Finding {
+	agent := o.hosts[id]
 	cut := o.losses.cut
-	partitionedGroup := !cut.GossipOnly && len(cut.Side) > 1
-	if !o.cutOff(id) || partitionedGroup {
-		return nil
+	if !o.cutOff(id) {
+		return nil // an agent on the larger side may drop the host
+	}
+	if !cut.GossipOnly && len(cut.Side) > 1 {
+		return nil // so may an agent that is not alone on its side, if all ports are cut
 	}
 
 	// The agent is alone, or only the gossip port is closed. It must not report ready while the host

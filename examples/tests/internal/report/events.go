@@ -102,17 +102,7 @@ func (c *collector) add(e event) {
 
 	switch e.Action {
 	case "output", "build-output":
-		switch {
-		case test.concluded:
-			// Go attributes the crash of a parallel test to the test that has ended last. So output
-			// after the end of a test goes to its package.
-			e.Test = ""
-			c.add(e)
-		case strings.HasPrefix(e.Output, "--- PASS"), strings.HasPrefix(e.Output, "--- SKIP"):
-			test.concluded = e.Test != ""
-		case !strings.HasPrefix(e.Output, "=== "):
-			test.output.WriteString(e.Output)
-		}
+		c.addOutput(e, test)
 	case "pause", "cont":
 		test.paused = e.Action == "pause"
 	case "attr": // a test can call t.Attr("skip", "expected")
@@ -126,6 +116,25 @@ func (c *collector) add(e event) {
 		} else {
 			c.endTest(e, test)
 		}
+	}
+}
+
+// addOutput keeps a line that a test or package has printed, unless it only reports progress.
+func (c *collector) addOutput(e event, test *running) {
+	// Go attributes the crash of a parallel test to the test that has ended last. So output after
+	// the end of a test goes to its package.
+	if test.concluded {
+		e.Test = ""
+		c.add(e)
+		return
+	}
+
+	if strings.HasPrefix(e.Output, "--- PASS") || strings.HasPrefix(e.Output, "--- SKIP") {
+		test.concluded = e.Test != "" // a package keeps collecting output
+		return
+	}
+	if !strings.HasPrefix(e.Output, "=== ") {
+		test.output.WriteString(e.Output)
 	}
 }
 

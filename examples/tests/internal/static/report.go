@@ -28,22 +28,7 @@ func (r Result) String() string {
 func Timeline(row Row, pairs []Pair) string {
 	var text strings.Builder
 	for _, side := range Sides {
-		var series [][]Request
-		var last Request
-		for _, p := range pairs {
-			q := p[side]
-			if q.Err == nil && !q.Lost {
-				continue
-			}
-			// A new series begins after a gap of over 3 s, and between a failure and a lost write.
-			if series == nil || q.Lost != last.Lost || q.Start-last.Start > 3*time.Second {
-				series = append(series, nil)
-			}
-			series[len(series)-1] = append(series[len(series)-1], q)
-			last = q
-		}
-
-		for _, s := range series {
+		for _, s := range failureSeries(pairs, side) {
 			end := s[len(s)-1]
 			what := "lost"
 			if end.Err != nil {
@@ -54,4 +39,23 @@ func Timeline(row Row, pairs []Pair) string {
 		}
 	}
 	return text.String()
+}
+
+// failureSeries groups the failed requests and lost writes of one side. A new series begins after a
+// gap of over 3 s, and between a failure and a lost write.
+func failureSeries(pairs []Pair, side Side) [][]Request {
+	var series [][]Request
+	var previous Request // the last request that was added to a series
+	for _, p := range pairs {
+		q := p[side]
+		if q.Err == nil && !q.Lost {
+			continue
+		}
+		if series == nil || q.Lost != previous.Lost || q.Start-previous.Start > 3*time.Second {
+			series = append(series, nil)
+		}
+		series[len(series)-1] = append(series[len(series)-1], q)
+		previous = q
+	}
+	return series
 }

@@ -153,18 +153,18 @@ func printLoad(interval time.Duration, urls []string) {
 	round := func() {
 		for _, target := range urls {
 			start := time.Now()
-			req := request(target, n)
 			done := make(chan result, 1)
 			pending <- done
-			if strings.HasSuffix(target, "?close") {
-				req.Header = http.Header{"Connection": {"close"}}
-			}
 			switch {
 			case strings.HasPrefix(target, cacheScheme):
 				go func() { done <- values.overwrite(target, start) }()
 			case strings.HasSuffix(target, "?page"):
 				go func() { done <- loadPage(client, target, start) }()
 			default:
+				req := request(target, n)
+				if strings.HasSuffix(target, "?close") {
+					req.Header = http.Header{"Connection": {"close"}}
+				}
 				go func() { done <- send(client, req, start) }()
 			}
 		}
