@@ -133,7 +133,7 @@ func (f Folder) withPermissions(wanted bundle.File, present, original *file) *fi
 	next := &file{Data: wanted.Data, Mode: f.NewMode, UID: -1, GID: -1} // -1 sets no owner
 	switch {
 	case f.NewMode == 0:
-		// No mode is configured. With 644, a container without root can read a file that it mounts.
+		// This is for Compose. With 644, a container without root can read a file that it mounts.
 		// Other users of the host cannot, because the folder gets 700.
 		next.Mode = 0o644
 	case present != nil:

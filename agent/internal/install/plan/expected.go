@@ -21,8 +21,9 @@ type Outcome struct {
 // the others only warns.
 func (p *Plan) Expected(o Outcome) (required, others []observe.Service) {
 	wanted := p.in.Wanted
+	applicationRuns := slices.ContainsFunc(o.Containers.Of(p.replaced.Names()...), compose.Container.Runs)
 	longRunning := wanted.Released().Where(func(s compose.Service) bool {
-		return s.Replicas > 0 && !p.isOneShot(s, o.Containers)
+		return s.Replicas > 0 && !p.isOneShot(s, o.Containers, applicationRuns)
 	})
 
 	for _, s := range wanted {
@@ -31,7 +32,7 @@ func (p *Plan) Expected(o Outcome) (required, others []observe.Service) {
 		e := observe.Service{
 			Name:         s.Name,
 			Replicas:     s.Replicas,
-			OneShot:      p.isOneShot(s, o.Containers),
+			OneShot:      p.isOneShot(s, o.Containers, applicationRuns),
 			WasUnhealthy: tested && !passed,
 			Untested:     !tested,
 			Deviation:    step.Deviation,
@@ -72,13 +73,12 @@ func (p *Plan) Expected(o Outcome) (required, others []observe.Service) {
 
 // isOneShot reports whether a service is meant to exit, as a migration is. Either another service
 // awaits its completion, or all its containers have exited with 0 while the application runs.
-func (p *Plan) isOneShot(s compose.Service, containers compose.Containers) bool {
+func (p *Plan) isOneShot(s compose.Service, containers compose.Containers, applicationRuns bool) bool {
 	if p.in.isAwaitedOneShot(s.Name) {
 		return true
 	}
 	own := containers.Of(s.Name)
 	allFinished := len(own) > 0 && len(own.Where(compose.Container.Finished)) == len(own)
-	applicationRuns := slices.ContainsFunc(containers.Of(p.replaced.Names()...), compose.Container.Runs)
 	return allFinished && applicationRuns
 }
 
