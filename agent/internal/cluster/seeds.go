@@ -281,7 +281,7 @@ func (s *seeds) resolveForJoin(ctx context.Context, text string, join func(addrs
 	if !list && (literal || err != nil) {
 		// An IP address needs no lookup, and memberlist reports an invalid seed as in Serf.
 		join([]string{text}, list)
-		return nil
+		return nil //nolint:nilerr // the join fails with the error of memberlist
 	}
 
 	_, err = s.stream(ctx, text, func(found []netip.AddrPort) {
