@@ -120,7 +120,8 @@ func (a *Agent) publisher() func([]service.Instance) {
 }
 
 // warnOfLoopback logs a warning for each instance with a loopback address, unless its ID is in warned.
-// It returns the IDs of all instances with such an address, for the next call.
+// It returns the IDs of all instances with such an address, for the next call. So it forgets the
+// instances that are gone or corrected.
 func (a *Agent) warnOfLoopback(log hclog.Logger, instances []service.Instance, warned map[string]bool) map[string]bool {
 	self, listed := a.View().Roster().Member(a.cfg.NodeName)
 	if !listed {

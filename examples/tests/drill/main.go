@@ -340,6 +340,7 @@ func runOne(interrupted context.Context, o options, s spec) (report string, pass
 	cmd.Stdout = &steps
 	cmd.Stderr = &verdict
 
+	// The first line of the child's standard error is its verdict.
 	start := time.Now()
 	err = cmd.Run()
 	summary, details, _ := strings.Cut(verdict.String(), "\n")

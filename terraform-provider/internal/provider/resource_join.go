@@ -290,7 +290,7 @@ func (r *joinResource) Read(ctx context.Context, req resource.ReadRequest, resp 
 // state. It may if the agent was merely not reached, and the run was not interrupted.
 func mayKeepJoinState(ctx context.Context, err error, importing bool) bool {
 	if _, wrongNode := errors.AsType[*session.WrongNodeError](err); wrongNode {
-		return false
+		return false // the address leads to another node, and the node in the state is not known to be gone
 	}
 	if session.Unreachable(err) && importing {
 		return false // an import has no state to keep
