@@ -73,7 +73,8 @@ func (s *State) mergeRemote(pp *wire.PushPull, ignoreOld bool) {
 	}
 	s.witnessClocks(Clocks{Member: pp.LTime, Event: pp.EventLTime, Query: pp.QueryLTime})
 
-	left := s.mergeLeaves(pp)
+	left := make(map[string]bool, len(pp.LeftMembers))
+	s.mergeLeaves(pp, left)
 	s.mergeJoins(pp, left)
 
 	s.skipOldEvents(pp, ignoreOld)
@@ -91,10 +92,9 @@ func (s *State) mergeRemote(pp *wire.PushPull, ignoreOld bool) {
 	s.releaseEarly()
 }
 
-// mergeLeaves applies a leave intent for each member that the peer lists as left, and returns the
-// set of their names.
-func (s *State) mergeLeaves(pp *wire.PushPull) map[string]bool {
-	left := make(map[string]bool, len(pp.LeftMembers))
+// mergeLeaves applies a leave intent for each member that the peer lists as left, and adds its
+// name to left. The caller creates that set, so that a small one needs no allocation.
+func (s *State) mergeLeaves(pp *wire.PushPull, left map[string]bool) {
 	for _, name := range pp.LeftMembers {
 		if left[name] {
 			continue
@@ -114,7 +114,6 @@ func (s *State) mergeLeaves(pp *wire.PushPull) map[string]bool {
 			s.askForRefutation(m.pub.AddrPort(), name)
 		}
 	}
-	return left
 }
 
 // mergeJoins applies the peer's time for each member that has not left as a join intent.
