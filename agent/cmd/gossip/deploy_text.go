@@ -241,7 +241,8 @@ func unsignedTagsText(s api.DeployStatus) (text string) {
 	for _, h := range s.Hosts {
 		switch {
 		case h.Accepts == nil:
-			// The release is signed, but a host that is up reports no restriction.
+			// This host has no keys, so it installs any tag. That is worth a line only if the present
+			// release has files, and if the host is up to report its keys.
 			if s.Files != "" && h.State != api.HostDown {
 				anyTag = append(anyTag, h.Name)
 			}

@@ -107,7 +107,7 @@ func direction(self string, store kv.Reader, e *kv.Entry) (string, *decide.Plan)
 			return toCandidate, r.Plan
 		}
 	case returning && !r.Overwritten():
-		// The member rolls back, and nobody has written the key since the rollout began.
+		// The member rolls back, and the key was not written since the rollout began.
 		return toStable, r.Plan
 	}
 	return "", nil

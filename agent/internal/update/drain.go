@@ -43,10 +43,10 @@ func (u *Update) takeOut(ctx context.Context) error {
 
 	// The handler of a rollout can start an update of instances that the rollout has already drained.
 	// Each of them then has two leases: one of the rollout, and one of this update.
-	needsOwnDrain := slices.ContainsFunc(services, func(s registry.Service) bool {
-		return s.Leases < 2 || !s.Instance.Drain
-	})
-	if !needsOwnDrain {
+	needsDrain := func(s registry.Service) bool { return s.Leases < 2 || !s.Instance.Drain }
+	drainedByRollout := !slices.ContainsFunc(services, needsDrain)
+	if drainedByRollout {
+		// The instances are out of traffic already, so this lease joins the drain without a wait.
 		u.report("a rollout has drained the instances, and ends that drain")
 		u.lease.Drain(true)
 		return nil
@@ -73,7 +73,7 @@ func (u *Update) takeOut(ctx context.Context) error {
 	least := u.minimums(u.services())
 	u.lease.Drain(true)
 	u.report("draining")
-	u.waits("", "")
+	u.reportWait("", "") // the wait for its turn is over
 	return u.whileEnough(ctx, least, func(ctx context.Context) error {
 		if err := u.confirm(ctx, outOfTraffic); err != nil {
 			return err
@@ -189,7 +189,7 @@ func (u *Update) ask(
 	// Only this goroutine reports, so that the calls of Request.Progress do not overlap.
 	for text := range waiting {
 		u.report("waiting for the load balancer on %s", text)
-		u.waits(WaitBalancer, "the load balancer on "+text)
+		u.reportWait(WaitBalancer, "the load balancer on "+text)
 	}
 	return results, errs
 }

@@ -133,7 +133,7 @@ func (u *Update) awaitTurn(ctx context.Context) error {
 			if first {
 				u.report("waiting, because %v", err)
 			}
-			u.waits(WaitTurn, err.Error())
+			u.reportWait(WaitTurn, err.Error())
 			delay := max(pause(start), turnPause)
 			if life.Sleep(ctx, min(delay, time.Until(until))) != nil {
 				return err

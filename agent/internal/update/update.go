@@ -210,7 +210,7 @@ func (u *Update) acquire(ctx context.Context) (err error) {
 			return nil
 		}
 
-		u.waits(WaitUpdate, err.Error())
+		u.reportWait(WaitUpdate, err.Error())
 		if !time.Now().Before(u.waitEnd) {
 			return err
 		}
@@ -254,7 +254,7 @@ func (u *Update) report(format string, args ...any) {
 	}
 }
 
-func (u *Update) waits(code, text string) {
+func (u *Update) reportWait(code, text string) {
 	if u.req.Waiting != nil {
 		u.req.Waiting(code, text)
 	}

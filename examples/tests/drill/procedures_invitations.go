@@ -47,8 +47,8 @@ func rebuildApart(d *drill) {
 // bootApart starts hosts without data behind a firewall, and opens it after they have tried for a
 // while. Until then, they must neither accept a write, nor deny a key or service of their cluster.
 //
-// verdict is what the firewall does in the fixed drill, "drop" or "reject"; other drills draw it.
-// afterStart is called once the agents run.
+// verdict is what the firewall does, "drop" or "reject". It applies only to seed 1, which is the
+// fixed drill; other seeds choose at random. afterStart is called once the agents run.
 func (d *drill) bootApart(hosts []*host, verdict string, afterStart func()) {
 	drawn := pick(d.random, "drop", "reject")
 	if d.seed != 1 {

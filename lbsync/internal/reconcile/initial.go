@@ -23,15 +23,15 @@ func (l *Loop) initial(targets []Updater) (map[string]decide.Initial, error) {
 	}
 
 	// Compare the services that the files were written for with those that are configured.
-	var writtenServices []string             // services that the present files have
-	replaced := make([]string, len(targets)) // by target: a service with servers that it drops, or ""
+	var writtenServices []string            // services that the present files have
+	dropped := make([]string, len(targets)) // by target: a removed service that had servers, or ""
 	for i, t := range targets {
 		before, err := t.Services()
 		if err != nil {
 			return nil, err
 		}
 		writtenServices = append(writtenServices, before...)
-		if replaced[i], err = l.dropped(before, t.Config().Services); err != nil {
+		if dropped[i], err = l.dropped(before, t.Config().Services); err != nil {
 			return nil, err
 		}
 	}
@@ -49,11 +49,11 @@ func (l *Loop) initial(targets []Updater) (map[string]decide.Initial, error) {
 			case unrecorded && !in.Known:
 				// The state was lost, or another program wrote the file.
 				in.Unsure = fmt.Sprintf("%s exists, but its servers are not recorded", t.Config().Files[0].Dest)
-			case replaced[i] != "" && isNew:
+			case dropped[i] != "" && isNew:
 				// A new service takes the place of one with servers, so its name may be misspelled.
-				in.Known = false
+				in.Known = false // its saved list is empty, and must not be applied either
 				in.Unsure = fmt.Sprintf("target %s would lose the servers of service %s; "+
-					"correct the name, or set guard.allow_empty", t.ID(), replaced[i])
+					"correct the name, or set guard.allow_empty", t.ID(), dropped[i])
 			}
 			initial[name] = in
 		}

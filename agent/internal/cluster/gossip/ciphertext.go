@@ -74,9 +74,9 @@ func (f ciphertextFilter) plaintext(packet []byte) ([]byte, bool) {
 		return packet, true
 	}
 
-	var plain []byte
+	var plain []byte // stays nil if no key decrypts the packet
 	var authentic bool
-	if packet[0] <= encryptionVersion {
+	if packet[0] <= encryptionVersion { // memberlist knows only the versions 0 and 1
 		plain, authentic = f.keyring.open(nil, packet[1:], []byte(f.label))
 	}
 
@@ -89,6 +89,7 @@ func (f ciphertextFilter) plaintext(packet []byte) ([]byte, bool) {
 		padding := int(plain[len(plain)-1])
 		return plain[:len(plain)-padding], true
 	}
+	// The packet has version 0, and either a wrong key or invalid padding.
 	return nil, false
 }
 

@@ -337,7 +337,7 @@ func (r *reader) nested(value any, fields map[string]any, path, at string) error
 }
 
 // duration stores a text such as "10s", or a number of nanoseconds. An empty text stores nothing.
-// A nonzero number below one millisecond is refused: whoever writes 10 does not mean nanoseconds.
+// A nonzero number below one millisecond is refused: a plain 10 is not meant as nanoseconds.
 func (r *reader) duration(value any, into *time.Duration, path string) error {
 	if n, ok := number(value); ok { // clients send nanoseconds
 		if n != 0 && math.Abs(n) < float64(time.Millisecond) {

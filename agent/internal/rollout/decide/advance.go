@@ -163,6 +163,7 @@ func (s *step) watchWave(c memberGroups, lastWave int) {
 	// Without an updated member, there is nothing to watch.
 	if len(c.updated) == 0 {
 		if len(c.remaining) == 0 {
+			// No member is left to admit. In the last wave, the next decision pauses the rollout.
 			p.Wave = lastWave
 			return
 		}

@@ -398,7 +398,7 @@ func (s *step) rollBack() {
 			}
 		case r.Phase == api.PhaseReturnFailed:
 			// The member counts as broken if it worked before the rollout (!r.Down), unless an operator
-			// has excused it. In a repair it stops nobody, because the others already run that value.
+			// has excused it. In a repair it stops no member, because the others already run that value.
 			newlyDown := (r.Broken || len(m.Serves) == 0) && !r.Down
 			if newlyDown && s.Plan.Kind() != kind.Repair && !slices.Contains(s.Order.Excused, m.Name) {
 				broken = append(broken, m.Name)

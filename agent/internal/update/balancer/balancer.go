@@ -471,10 +471,10 @@ func (b *Balancers) Answer(from string, body []byte, _ int) ([]byte, error) {
 // askLocal passes a question to the load balancers of this agent, and combines their latest answers.
 //
 // A load balancer whose process has disconnected is "gone", and the asker must wait for its return.
-// brief selects how that wait ends. If it is true, the answer is marked as Lost once all such
+// reportLost selects how that wait ends. If it is true, the answer is marked as Lost once all such
 // processes have been gone for returnTime. If it is false, each process is waited for until
 // blockTime, and then only causes a warning.
-func (b *Balancers) askLocal(q api.BalancerQuestion, brief bool) (a answer) {
+func (b *Balancers) askLocal(q api.BalancerQuestion, reportLost bool) (a answer) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 
@@ -483,7 +483,8 @@ func (b *Balancers) askLocal(q api.BalancerQuestion, brief bool) (a answer) {
 	for _, key := range b.localKeys(q) {
 		if d, gone := b.absence(key); gone {
 			text := absenceText(key, d)
-			if brief || d < blockTime {
+			// If reportLost is set, the wait does not end here, but by a.Lost below.
+			if reportLost || d < blockTime {
 				blocked = append(blocked, text)
 				if d < returnTime {
 					mayReturn = true
@@ -515,7 +516,7 @@ func (b *Balancers) askLocal(q api.BalancerQuestion, brief bool) (a answer) {
 	if a.Waiting == "" && len(blocked) > 0 {
 		a.Waiting = printable(strings.Join(blocked, "; "))
 		a.Gone = true
-		a.Lost = brief && !mayReturn
+		a.Lost = reportLost && !mayReturn
 	}
 	return a
 }

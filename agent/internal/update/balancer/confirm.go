@@ -232,8 +232,8 @@ func (b *Balancers) AwaitTemplates(ctx context.Context, key string) error {
 			q = api.BalancerQuestion{ID: rand.Uint64(), Key: key, Version: version}
 		}
 
-		const brief = false // a process that is gone has blockTime to return
-		a := b.askLocal(q, brief)
+		const reportLost = false // a process that is gone has blockTime to return
+		a := b.askLocal(q, reportLost)
 		switch {
 		case a.remark != "": // a process is done, and has reported a problem
 			return errors.New("a template has failed: " + a.remark)
