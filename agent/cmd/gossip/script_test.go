@@ -29,7 +29,7 @@ func TestMain(m *testing.M) {
 	if runtime.GOOS == "windows" {
 		addUnixTools(programs)
 	}
-	testscript.Main(m, programs)
+	testscript.Main(endingChildren(m), programs)
 }
 
 // TestScripts runs the program as its users do. Besides the usual commands of testscript there are
