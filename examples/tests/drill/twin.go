@@ -137,6 +137,9 @@ func (t *twin) inject(faults []fault) {
 		}
 		end := func() {
 			episode.Ending = t.now()
+			if f.inTurn {
+				episode.Ending = episode.Began // the first host was back at once
+			}
 			undo()
 			episode.Ended = t.now()
 			t.step(nil, "# %s has ended", f.name)

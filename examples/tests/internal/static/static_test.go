@@ -94,6 +94,29 @@ func TestExceptionsFollowHosts(t *testing.T) {
 	}
 }
 
+func TestRestartDuringTimeouts(t *testing.T) {
+	for _, tt := range []struct {
+		name          string
+		slowHost      string        // until second 20
+		restart, fail time.Duration // the agent of web-1 starts again, and a request fails
+		worse         bool
+	}{
+		{"after the restart", "web-1", 5 * time.Second, 6 * time.Second, false},
+		{"before the restart", "web-1", 5 * time.Second, 4 * time.Second, true},
+		{"another host is slow", "web-2", 5 * time.Second, 6 * time.Second, true},
+		{"long after the recovery", "web-1", 5 * time.Second, 31 * time.Second, true},
+	} {
+		pairs := requests(strings.Repeat(".", int(tt.fail.Seconds()))+"x", "")
+		r := Compare(HAProxy, pairs, []Episode{
+			{Effect: NoAgent, Hosts: []string{"web-1"}, Ending: tt.restart, Ended: tt.restart},
+			{Effect: Slow, Hosts: []string{tt.slowHost}, Ending: 20 * time.Second, Ended: 20 * time.Second},
+		})
+		if (r.Worse != "") != tt.worse {
+			t.Errorf("%s: worse %q, exceptions %q", tt.name, r.Worse, r.Exceptions)
+		}
+	}
+}
+
 func TestManualHasTheExceptions(t *testing.T) {
 	page, err := os.ReadFile("../../../../docs/reference/guarantees.md")
 	if err != nil {
