@@ -52,11 +52,11 @@ test-hosts: build deps ## Run all journeys, and check that they execute the manu
 	@.ci/test hosts
 
 .PHONY: test-faults
-test-faults: build deps ## Run the drills, all seeds, and all tests with the race detector (root, up to an hour)
+test-faults: build deps ## Run the drills, all seeds, and all tests with the race detector (root, about 80 minutes)
 	@.ci/test faults
 
 .PHONY: test-outside
-test-outside: build ## Test all releases, Consul's clients, browser, Wine, go install, platforms, fuzzing, advisories (root, up to an hour)
+test-outside: build ## Test all releases, Consul's clients, browser, Wine, go install, platforms, fuzzing, advisories (root, about 75 minutes)
 	@.ci/deps outside
 	@.ci/test outside
 
