@@ -48,7 +48,7 @@ test: build ## Run the fast tests of all packages, and the main job with real di
 	@.ci/test fast
 
 .PHONY: test-hosts
-test-hosts: build deps ## Run all journeys, and check that they execute the manual (root, about 90 minutes)
+test-hosts: build deps ## Run all journeys, and check that they execute the manual (root, 70 to 90 minutes)
 	@.ci/test hosts
 
 .PHONY: test-faults
