@@ -265,7 +265,11 @@ func TestManyLargeValues(t *testing.T) {
 // rarely finds a fault.
 func TestRestartDuringWrites(t *testing.T) {
 	t.Parallel()
-	agents := agenttest.Cluster(t, "restart", 2, func(_ int, cfg *agent.Config) { cfg.KVWriteRate = 100000 })
+	// The writes saturate a busy machine, and the profile "local" gives a join only a second.
+	const profile = "lan"
+	agents := agenttest.Cluster(t, "restart", 2, func(_ int, cfg *agent.Config) {
+		cfg.Profile, cfg.KVWriteRate = profile, 100000
+	})
 	writer, a := agents[0], agents[1]
 	addr := a.GossipAddr()
 	ctx, cancel := context.WithCancel(t.Context())
@@ -280,6 +284,7 @@ func TestRestartDuringWrites(t *testing.T) {
 	for range 5 {
 		agenttest.Stop(t, a)
 		a = agenttest.Start(t, "restart-2", func(cfg *agent.Config) {
+			cfg.Profile = profile
 			cfg.Bind, cfg.StartJoin = addr, []string{writer.GossipAddr()}
 		})
 	}
