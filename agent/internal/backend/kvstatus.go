@@ -104,20 +104,22 @@ func (b *Backend) askEntries(ctx context.Context, req api.KVStatusRequest, names
 		replicas[i].Name = name
 	}
 
-	pending := pointers(replicas)
+	all := pointers(replicas)
+	pending := all
 	for pause := firstPause; ; pause = backOff(pause, 0) {
 		peer.AskAll(ctx, pending, peer.Survey{Again: backOff}, func(ctx context.Context, _ int, m *replica) bool {
 			final := b.askEntry(ctx, req, m)
 			return final || stopWaiting()
 		})
 
-		pending = b.outdatedMatches(req, pending)
+		pending = b.outdatedMatches(req, all)
 		if len(pending) == 0 || stopWaiting() {
 			break
 		}
 		if err := life.Sleep(ctx, pause); err != nil {
 			break
 		}
+		pending = b.outdatedMatches(req, all) // a write during the pause outdates the others too
 	}
 
 	// The remaining members have matched only an earlier state of this agent.
@@ -135,9 +137,9 @@ func (b *Backend) askEntries(ctx context.Context, req api.KVStatusRequest, names
 
 // outdatedMatches returns the members that matched this agent when they answered, but differ from
 // what it has now. With req.Once, a match stays valid, so there are none.
-func (b *Backend) outdatedMatches(req api.KVStatusRequest, asked []*replica) (outdated []*replica) {
+func (b *Backend) outdatedMatches(req api.KVStatusRequest, members []*replica) (outdated []*replica) {
 	own := b.cfg.Entries.Holding(req.Key)
-	for _, m := range asked {
+	for _, m := range members {
 		if !req.Once && m.Status == api.KVSame && !own.Equals(m.has) {
 			outdated = append(outdated, m)
 		}

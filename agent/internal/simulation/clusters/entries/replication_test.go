@@ -4,11 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -17,6 +20,7 @@ import (
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/entries/kv"
 	"github.com/gossip/gossip/agent/internal/simulation/clustertest"
+	"github.com/gossip/gossip/agent/internal/simulation/inmemory"
 )
 
 // TestEntries: an entry reaches all agents, also those that were down, and its handler runs once for each version.
@@ -222,6 +226,45 @@ func TestVerifyDuringWrites(t *testing.T) {
 		importEntries(t, agents[0], fmt.Sprint(i, "/"), 500, 10)
 	}
 	waitSame(t, 10_000, agents...)
+}
+
+// TestVerifyWithDistantMembers: members answer at different times, so a comparison takes several
+// rounds. It must still succeed, and only for one state of the store.
+func TestVerifyWithDistantMembers(t *testing.T) {
+	clustertest.Simulate(t, func(t *testing.T) {
+		c := clustertest.New(t)
+		defer c.End()
+		c.Form(6, nil)
+		c.Net.DelayAt(inmemory.Addr(4), 10*time.Millisecond)
+		c.Net.DelayAt(inmemory.Addr(5), 20*time.Millisecond)
+		defer keepWriting(c, 50*time.Millisecond)()
+
+		for range 200 {
+			resp, err := c.Nth(0).KVStatus(t.Context(), api.KVStatusRequest{Wait: time.Minute})
+			c.Must(err)
+			differs := func(m api.KVMember) bool { return m.Digest != resp.Members[0].Digest }
+			if !resp.OK || slices.ContainsFunc(resp.Members, differs) {
+				t.Fatalf("OK is %v, want equal digests: %+v", resp.OK, resp.Members)
+			}
+		}
+	})
+}
+
+// keepWriting writes entries on random agents at random times, until stop is called.
+func keepWriting(c *clustertest.Cluster, meanPause time.Duration) (stop func()) {
+	random := rand.New(rand.NewPCG(1, 2)) //nolint:gosec // seeded
+	var stopped atomic.Bool
+	var writing sync.WaitGroup
+	writing.Go(func() {
+		for n := 0; !stopped.Load(); n++ {
+			c.Write(inmemory.Name(random.IntN(len(c.Agents))), fmt.Sprint("busy/", n%20), fmt.Sprint(n))
+			time.Sleep(time.Duration(random.ExpFloat64() * float64(meanPause)))
+		}
+	})
+	return func() {
+		stopped.Store(true)
+		writing.Wait()
+	}
 }
 
 // TestFullStore: a write that does not fit is rejected with the free space. Deleting makes room, and the other agents stay equal.
