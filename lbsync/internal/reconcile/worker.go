@@ -332,6 +332,13 @@ func withoutNumbers(text string) string {
 // at once, because it has no clients.
 func (w *worker) permission(ctx context.Context) apply.Permission {
 	return func(_ context.Context, why apply.Need) (func(error), error) {
+		// At a shutdown, the Runtime API fails because HAProxy stops, too. Its master may still accept
+		// the reload, and the wait for a new worker would then delay the shutdown by reload.timeout.
+		runtimeFailed := why.Reason == apply.Refused || why.Reason == apply.NoRuntime
+		if runtimeFailed && ctx.Err() != nil {
+			return nil, &reload.WaitError{Why: "the next start of gossip-lbsync"}
+		}
+
 		release := func() {}
 		if why.Reason != apply.Stopped {
 			if err := w.checkReloadPause(why); err != nil {
