@@ -28,11 +28,12 @@ type twin struct {
 	machines []*machine // without edge
 	front    *machine   // edge, with the clients and the proxies
 	routes   []*route
-	primary  *machine         // has the primary of Redis
-	episodes []static.Episode // the faults, with their times
-	tables   int              // of nftables, so far
-	operator sync.WaitGroup   // commands that run in the background
-	crowded  atomic.Bool      // a crowd of users replaces the steady requests
+	primary  *machine                 // has the primary of Redis
+	episodes []static.Episode         // the faults, with their times
+	restarts map[string]time.Duration // of the fault that is beginning; see static.Episode
+	tables   int                      // of nftables, so far
+	operator sync.WaitGroup           // commands that run in the background
+	crowded  atomic.Bool              // a crowd of users replaces the steady requests
 
 	nameServer   string // the address that clients ask, on their own host
 	defaultDrain bool   // the ring of Redis lacks the drain.timeout of the recipe
@@ -132,14 +133,13 @@ func (t *twin) inject(faults []fault) {
 				f.leadIn(t, chosen)
 			}
 			episode.Began = t.now()
+			t.restarts = map[string]time.Duration{}
 			undo = f.begin(t, targets)
+			episode.Restarts = t.restarts
 			episode.Applied = t.now()
 		}
 		end := func() {
 			episode.Ending = t.now()
-			if f.inTurn {
-				episode.Ending = episode.Began // the first host was back at once
-			}
 			undo()
 			episode.Ended = t.now()
 			t.step(nil, "# %s has ended", f.name)

@@ -17,7 +17,7 @@ var shortCommands = []fault{
 	{name: "drain", effect: static.TakenOut, on: oneHost, begin: takeOut("drain"), lossless: true},
 	{name: "maintenance", effect: static.TakenOut, on: oneHost, begin: takeOut("maintenance"), lossless: true},
 	{name: "reboot", effect: static.Unreachable | static.Shutdown, on: oneHost, leadIn: shutDown, begin: switchOff, lossless: true},
-	{name: "upgrade", effect: static.NoAgent, on: allHosts, begin: upgradeInTurn, inTurn: true, lasts: briefTime, prepare: installEarlier},
+	{name: "upgrade", effect: static.NoAgent, on: allHosts, begin: upgradeInTurn, lasts: briefTime, prepare: installEarlier},
 	{name: "new-key", on: oneHost, begin: replaceGossipKey, lossless: true},
 }
 
@@ -161,6 +161,7 @@ func upgradeInTurn(t *twin, on []*machine) func() {
 	for _, m := range on {
 		m.bin = ""
 		start := cause(agentStopped, syncStopped)(t, []*machine{m})
+		t.restarts[m.id] = t.now()
 		start()
 		t.pause(2 * time.Second)
 	}

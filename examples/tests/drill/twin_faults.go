@@ -38,8 +38,6 @@ type fault struct {
 	// leadIn runs before begin. The effect does not apply to it yet, and so excuses no request.
 	leadIn   func(*twin, *machine)
 	lossless bool // without a second fault, no request of a redundant row may fail
-	// inTurn means that begin undoes the fault on each host before it goes on to the next.
-	inTurn bool
 }
 
 func (f fault) duration() time.Duration { return cmp.Or(f.lasts, faultTime) }

@@ -1,6 +1,7 @@
 package static
 
 import (
+	"cmp"
 	"slices"
 	"time"
 )
@@ -38,12 +39,20 @@ type Episode struct {
 	Hosts  []string
 	// The fault took effect between Began and Applied, and was undone between Ending and Ended.
 	Began, Applied, Ending, Ended time.Duration
+	// Restarts has the time at which each host's agent was started, if the hosts took turns.
+	Restarts map[string]time.Duration
 }
 
 // is reports whether the fault has any of the effects.
 func (e Episode) is(effects Effect) bool { return e.Effect&effects != 0 }
 
 func (e Episode) hits(host string) bool { return slices.Contains(e.Hosts, host) }
+
+// restartedBefore reports whether the fault had stopped the agent of a host, and that agent was
+// started again before the end of a request.
+func (e Episode) restartedBefore(q Request, host string) bool {
+	return e.is(NoAgent) && e.hits(host) && q.End >= cmp.Or(e.Restarts[host], e.Ending)
+}
 
 // recovery returns the bound in which all agents notice the end of the fault.
 func (e Episode) recovery() time.Duration {

@@ -119,18 +119,16 @@ var exceptions = []exception{
 		name: "Restart during timeouts",
 		rows: checked,
 		applies: func(q Request, e, other Episode) bool {
-			afterRestart := e.is(NoAgent) && q.End >= e.Ending
-			slowOnSameHost := other.is(Slow) && slices.ContainsFunc(other.Hosts, e.hits)
-			return afterRestart && slowOnSameHost && other.during(q, 0, Change)
+			restarted := func(host string) bool { return e.restartedBefore(q, host) }
+			return other.is(Slow) && slices.ContainsFunc(other.Hosts, restarted) && other.during(q, 0, Change)
 		},
 	},
 	{
 		name: "No hold after a restart",
 		rows: byName,
 		applies: func(q Request, e, other Episode) bool {
-			afterClientRestart := e.is(NoAgent) && e.hits(q.Resolver) && q.End >= e.Ending
 			memberFailed := other.is(NoAgent|PortClosed) && other.during(q, 0, other.recovery())
-			return afterClientRestart && memberFailed
+			return e.restartedBefore(q, q.Resolver) && memberFailed
 		},
 	},
 	{

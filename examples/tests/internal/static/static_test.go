@@ -117,6 +117,20 @@ func TestRestartDuringTimeouts(t *testing.T) {
 	}
 }
 
+// TestRestartsInTurn: in an upgrade, the exception begins with the restart of the slow host itself.
+func TestRestartsInTurn(t *testing.T) {
+	restarts := map[string]time.Duration{"web-1": time.Second, "web-2": 7 * time.Second}
+	for slowHost, worse := range map[string]bool{"web-1": false, "web-2": true} {
+		r := Compare(HAProxy, requests("....x", ""), []Episode{
+			{Effect: NoAgent, Hosts: []string{"web-1", "web-2"}, Restarts: restarts, Ending: 9 * time.Second, Ended: 9 * time.Second},
+			{Effect: Slow, Hosts: []string{slowHost}, Ending: 20 * time.Second, Ended: 20 * time.Second},
+		})
+		if (r.Worse != "") != worse {
+			t.Errorf("%s is slow: worse %q, exceptions %q", slowHost, r.Worse, r.Exceptions)
+		}
+	}
+}
+
 func TestManualHasTheExceptions(t *testing.T) {
 	page, err := os.ReadFile("../../../../docs/reference/guarantees.md")
 	if err != nil {
