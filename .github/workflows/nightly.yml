@@ -14,7 +14,11 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        target: [test-hosts, test-faults, test-outside]
+        command:
+          - make test-hosts
+          # The race detector of Go 1.26 can crash on timers in virtual time.
+          - GOTOOLCHAIN=go1.27.3 make test-faults
+          - make test-outside
     uses: ./.github/workflows/linux.yml
     with:
-      command: make ${{ matrix.target }}
+      command: ${{ matrix.command }}
