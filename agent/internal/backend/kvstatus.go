@@ -91,9 +91,10 @@ type replica struct {
 // askEntries asks members for their entries until they have the same as this agent, for at most
 // req.Wait, and returns their states.
 //
-// The entries of this agent can change in the meantime, and two members that have matched it at
-// different times need not match each other. So a member that has matched only an earlier state is
-// asked again, unless req.Once is set.
+// The entries of this agent can change in the meantime, for example because it still catches up with
+// another member. So a member is asked again if its match is outdated at the end of its round, unless
+// req.Once is set. Each member that matches then has all writes from before the request. It may lack
+// later ones: a busy store is rarely equal on all members at the same time.
 func (b *Backend) askEntries(ctx context.Context, req api.KVStatusRequest, names []string) []api.KVMember {
 	until := time.Now().Add(req.Wait)
 	stopWaiting := func() bool {
@@ -104,22 +105,20 @@ func (b *Backend) askEntries(ctx context.Context, req api.KVStatusRequest, names
 		replicas[i].Name = name
 	}
 
-	all := pointers(replicas)
-	pending := all
+	pending := pointers(replicas)
 	for pause := firstPause; ; pause = backOff(pause, 0) {
 		peer.AskAll(ctx, pending, peer.Survey{Again: backOff}, func(ctx context.Context, _ int, m *replica) bool {
 			final := b.askEntry(ctx, req, m)
 			return final || stopWaiting()
 		})
 
-		pending = b.outdatedMatches(req, all)
+		pending = b.outdatedMatches(req, pending)
 		if len(pending) == 0 || stopWaiting() {
 			break
 		}
 		if err := life.Sleep(ctx, pause); err != nil {
 			break
 		}
-		pending = b.outdatedMatches(req, all) // a write during the pause outdates the others too
 	}
 
 	// The remaining members have matched only an earlier state of this agent.
@@ -137,9 +136,9 @@ func (b *Backend) askEntries(ctx context.Context, req api.KVStatusRequest, names
 
 // outdatedMatches returns the members that matched this agent when they answered, but differ from
 // what it has now. With req.Once, a match stays valid, so there are none.
-func (b *Backend) outdatedMatches(req api.KVStatusRequest, members []*replica) (outdated []*replica) {
+func (b *Backend) outdatedMatches(req api.KVStatusRequest, asked []*replica) (outdated []*replica) {
 	own := b.cfg.Entries.Holding(req.Key)
-	for _, m := range members {
+	for _, m := range asked {
 		if !req.Once && m.Status == api.KVSame && !own.Equals(m.has) {
 			outdated = append(outdated, m)
 		}

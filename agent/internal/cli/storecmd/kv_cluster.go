@@ -44,7 +44,10 @@ func kvVerifyCommand() *cli.Command {
 		Synopsis: "Check that all members have the same entries",
 		Help: `Check that all live members have the same entries as this agent. Equal digests mean that all keys,
 values and versions are equal. If a member still differs after -wait, the exit code is 1. Members
-that run Serf are ignored.`,
+that run Serf are ignored.
+
+Success means that each member has all writes from before the command. If entries are written while
+it runs, the digests can still differ.`,
 		Setup: func(c *cli.Env, fs *flag.FlagSet) cli.Action {
 			r := c.RequestFlags(fs)
 			wait := fs.Duration("wait", 2*time.Second, "`TIME`: maximum time to wait for members that differ (default 2s)")

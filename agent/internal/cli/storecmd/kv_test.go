@@ -13,8 +13,6 @@ import (
 	"github.com/gossip/gossip/agent/api/frame"
 	"github.com/gossip/gossip/agent/client"
 	"github.com/gossip/gossip/agent/internal/cli"
-	"github.com/gossip/gossip/agent/internal/simulation/clustertest"
-	"github.com/gossip/gossip/agent/internal/simulation/inmemory"
 )
 
 func TestSlowDeletion(t *testing.T) {
@@ -55,37 +53,4 @@ func TestSlowDeletion(t *testing.T) {
 			<-cl.Done()
 		})
 	}
-}
-
-// TestDeletionWaitsOnlyForItself: 'kv rm -recursive -wait' needs the deletion on each member, but not
-// the writes that follow it.
-func TestDeletionWaitsOnlyForItself(t *testing.T) {
-	const local, near, distant = 0, 1, 2
-	clustertest.Simulate(t, func(t *testing.T) {
-		c := clustertest.New(t)
-		defer c.End()
-		c.Form(3, nil)
-		c.Net.DelayAt(inmemory.Addr(distant), 100*time.Millisecond)
-
-		cl := c.Nth(local).Client()
-		options := kvWriteFlags(new(flag.FlagSet))
-		*options.wait = 2 * time.Second
-		remove := func() (text string, err error) {
-			c.Write(inmemory.Name(local), "app/config", "old")
-			_, text, err = kvWrite(t.Context(), new(cli.Env), cl, api.KVWrite{Key: "app/", Delete: true, Prefix: true}, options)
-			return text, err
-		}
-
-		// The near member has confirmed the deletion, and misses the next write.
-		time.AfterFunc(50*time.Millisecond, func() {
-			c.Net.LossAt(inmemory.Addr(near), 1)
-			c.Write(inmemory.Name(local), "other", "new")
-		})
-		if text, err := remove(); err != nil {
-			t.Errorf("%v: %s", err, text)
-		}
-		if text, err := remove(); err == nil {
-			t.Errorf("success although a member has missed the deletion: %s", text)
-		}
-	})
 }

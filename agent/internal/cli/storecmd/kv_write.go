@@ -127,10 +127,10 @@ func kvResult(
 	return value, text + report, err
 }
 
-// awaitEqualStores waits until each member has had the same entries as the agent, and so has its
-// changes. It returns the status of the members as a value for JSON, and as text.
+// awaitEqualStores waits until all members have the same entries. It returns their status as a
+// value for JSON, and as text.
 func awaitEqualStores(ctx context.Context, c *cli.Env, cl *client.Client, wait time.Duration) (any, string, error) {
-	status, err := cl.KVStatus(ctx, api.KVStatusRequest{Wait: wait, Once: true})
+	status, err := cl.KVStatus(ctx, api.KVStatusRequest{Wait: wait})
 	if err != nil {
 		return nil, "", notCompared(err)
 	}

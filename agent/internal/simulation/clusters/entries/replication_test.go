@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -203,68 +202,56 @@ func TestManyDeletions(t *testing.T) {
 	waitSame(t, 0, agents...)
 }
 
-// TestVerifyDuringWrites: members are equal only if they are so at the same time.
+// TestVerifyDuringWrites: a comparison succeeds only if each member has all earlier writes, also on an
+// agent that still catches up.
 func TestVerifyDuringWrites(t *testing.T) {
 	t.Parallel()
 	agents := agenttest.Cluster(t, "kv-verify", 3, func(_ int, cfg *agent.Config) { cfg.KVWriteRate = 1_000_000 })
 	ctx, cancel := context.WithCancel(t.Context())
+	var written atomic.Int64
 	var verifying sync.WaitGroup
 	defer verifying.Wait()
 	defer cancel()
 	verifying.Go(func() {
 		for ctx.Err() == nil {
+			earlier := int(written.Load())
 			resp, _ := agents[2].KVStatus(ctx, api.KVStatusRequest{Wait: time.Minute})
-			for _, m := range resp.Members {
-				if resp.OK && m.Digest != resp.Members[0].Digest {
-					t.Errorf("OK, but the digests differ: %+v", resp.Members)
-					return
-				}
+			if resp.OK && !allHave(resp.Members, earlier) {
+				t.Errorf("OK, but a member lacks some of %d entries: %+v", earlier, resp.Members)
+				return
 			}
 		}
 	})
 	for i := range 20 {
 		importEntries(t, agents[0], fmt.Sprint(i, "/"), 500, 10)
+		written.Add(500)
 	}
 	waitSame(t, 10_000, agents...)
 }
 
-// TestVerifyWithDistantMembers: members answer at different times, so a comparison takes several
-// rounds. It must still succeed, and only for one state of the store.
-func TestVerifyWithDistantMembers(t *testing.T) {
+// TestVerifyAfterDistantWrite: near members match this agent before the write of a distant one arrives.
+// That match must not count.
+func TestVerifyAfterDistantWrite(t *testing.T) {
 	clustertest.Simulate(t, func(t *testing.T) {
+		const distant = 2
 		c := clustertest.New(t)
 		defer c.End()
-		c.Form(6, nil)
-		c.Net.DelayAt(inmemory.Addr(4), 10*time.Millisecond)
-		c.Net.DelayAt(inmemory.Addr(5), 20*time.Millisecond)
-		defer keepWriting(c, 50*time.Millisecond)()
-
-		for range 200 {
+		c.Form(3, nil)
+		c.Net.DelayAt(inmemory.Addr(distant), 50*time.Millisecond)
+		for written := 1; written <= 10; written++ {
+			c.Write(inmemory.Name(distant), fmt.Sprint("key/", written), "value")
 			resp, err := c.Nth(0).KVStatus(t.Context(), api.KVStatusRequest{Wait: time.Minute})
 			c.Must(err)
-			differs := func(m api.KVMember) bool { return m.Digest != resp.Members[0].Digest }
-			if !resp.OK || slices.ContainsFunc(resp.Members, differs) {
-				t.Fatalf("OK is %v, want equal digests: %+v", resp.OK, resp.Members)
+			if !resp.OK || !allHave(resp.Members, written) {
+				t.Fatalf("OK is %v, want %d entries on each member: %+v", resp.OK, written, resp.Members)
 			}
 		}
 	})
 }
 
-// keepWriting writes entries on random agents at random times, until stop is called.
-func keepWriting(c *clustertest.Cluster, meanPause time.Duration) (stop func()) {
-	random := rand.New(rand.NewPCG(1, 2)) //nolint:gosec // seeded
-	var stopped atomic.Bool
-	var writing sync.WaitGroup
-	writing.Go(func() {
-		for n := 0; !stopped.Load(); n++ {
-			c.Write(inmemory.Name(random.IntN(len(c.Agents))), fmt.Sprint("busy/", n%20), fmt.Sprint(n))
-			time.Sleep(time.Duration(random.ExpFloat64() * float64(meanPause)))
-		}
-	})
-	return func() {
-		stopped.Store(true)
-		writing.Wait()
-	}
+// allHave reports whether each member has answered with at least a number of entries.
+func allHave(members []api.KVMember, entries int) bool {
+	return !slices.ContainsFunc(members, func(m api.KVMember) bool { return m.Entries < entries })
 }
 
 // TestFullStore: a write that does not fit is rejected with the free space. Deleting makes room, and the other agents stay equal.
