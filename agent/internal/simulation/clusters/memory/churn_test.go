@@ -50,6 +50,14 @@ func (c *churn) run(rounds int) {
 		c.round(c.rounds)
 	}
 
+	// An agent that is alone deletes no instances of former members. The members of a round stay so
+	// briefly that a sweep meets one only by chance, so a last one stays for several sweeps.
+	c.rounds++
+	c.StartNth(c.rounds, nil)
+	time.Sleep(5 * time.Minute)
+	c.Must(c.Nth(c.rounds).Leave(c.T.Context()))
+	c.Stop(inmemory.Name(c.rounds))
+
 	time.Sleep(80 * time.Minute)
 	if members := c.lasting.View().Load().Members; len(members) != 1 {
 		c.T.Fatalf("the agent still lists %d members", len(members))

@@ -39,18 +39,19 @@ var buffers = map[string]int{
 	"transport.Sources.last":       4096,
 
 	// Events, queries and other messages.
-	"event.Log.ring":        8192,
-	"event.order.newest":    2 * 8193, // pruned when it has doubled
-	"gossip.seen.old":       8192,
-	"gossip.seen.young":     8192,
-	"logs.Ring.lines":       512,
-	"receipt.Store.byID":    4096,
-	"receipt.Store.newest":  4096,
-	"receipt.Store.records": 4096,
-	"receipt.queries.order": 1024,
-	"receipt.queries.runs":  1024,
-	"state.EventRing.slots": 8192,
-	"state.queryRing.slots": 512,
+	"cluster.metricNames.names": 1024,
+	"event.Log.ring":            8192,
+	"event.order.newest":        2 * 8193, // pruned when it has doubled
+	"gossip.seen.old":           8192,
+	"gossip.seen.young":         8192,
+	"logs.Ring.lines":           512,
+	"receipt.Store.byID":        4096,
+	"receipt.Store.newest":      4096,
+	"receipt.Store.records":     4096,
+	"receipt.queries.order":     1024,
+	"receipt.queries.runs":      1024,
+	"state.EventRing.slots":     8192,
+	"state.queryRing.slots":     512,
 
 	// Instances and watches.
 	"catalog.halfCache.known": 8192, // two caches, which are limited to 1 MiB each
