@@ -52,7 +52,7 @@ test-hosts: build deps ## Run all journeys, and check that they execute the manu
 	@.ci/test hosts
 
 .PHONY: test-faults
-test-faults: build deps ## Run the drills, all seeds, and all tests with the race detector (root, about 80 minutes)
+test-faults: build deps ## Run the drills, all seeds, and all tests with the race detector (root, 80 to 95 minutes)
 	@.ci/test faults
 
 .PHONY: test-outside
