@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/gossip/gossip/agent/agenttest"
+	"github.com/gossip/gossip/agent/internal/simulation/harness"
 	"github.com/gossip/gossip/agent/subprocess"
 )
 
@@ -28,8 +28,6 @@ func start(ctx context.Context, t *testing.T, script string, input []byte) *subp
 func exists(path string) func() bool {
 	return func() bool { _, err := os.Stat(path); return err == nil }
 }
-
-func nothing() string { return "" }
 
 // TestBackgroundProgram: a program that a script leaves in the background can print as much as it likes.
 func TestBackgroundProgram(t *testing.T) {
@@ -76,7 +74,7 @@ func TestKilledWithChildren(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	p := start(ctx, t, "echo output; sleep 1000 & touch "+ready+"; sleep 1000", nil)
-	agenttest.Poll(t, "the script runs", exists(ready), nothing)
+	harness.Eventually(t, harness.That("the script runs", exists(ready)))
 	cancel()
 	err := p.Wait()
 	if exit, ok := errors.AsType[*exec.ExitError](err); !ok || exit.ExitCode() != -1 {
@@ -106,7 +104,7 @@ func TestGrace(t *testing.T) {
 	defer cancel()
 	p := start(ctx, t, `trap 'exit 0' TERM
 		(trap 'echo TERM' TERM; touch `+ready+`; while :; do sleep 0.01; done) & wait`, nil)
-	agenttest.Poll(t, "the script runs", exists(ready), nothing)
+	harness.Eventually(t, harness.That("the script runs", exists(ready)))
 	cancel()
 	if err := p.Wait(); !errors.Is(err, context.Canceled) {
 		t.Errorf("Wait = %v", err)

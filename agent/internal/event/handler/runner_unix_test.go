@@ -16,7 +16,6 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/gossip/gossip/agent/agenttest"
 	"github.com/gossip/gossip/agent/internal/event"
 	"github.com/gossip/gossip/agent/internal/event/handler"
 	"github.com/gossip/gossip/agent/internal/logs"
@@ -80,7 +79,9 @@ func (r *rig) read(name string) string {
 // until polls for something that must become true.
 func (r *rig) until(what string, ok func() bool) {
 	r.t.Helper()
-	agenttest.Poll(r.t, what, ok, func() string { return "log:\n" + r.out.String() })
+	if err := harness.Until(what, ok); err != nil {
+		r.t.Fatalf("%v; log:\n%s", err, r.out.String())
+	}
 }
 
 // finish lets all handlers run to their end.
