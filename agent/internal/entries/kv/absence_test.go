@@ -203,3 +203,265 @@ func TestOldFreezeStaysOver(t *testing.T) {
 		}
 	}
 }
+
+// comeback is an agent that was away since start, and a peer that has forgotten the tombstones of
+// that time. Only the agent has the entry.
+type comeback struct {
+	now        time.Time
+	away, peer *Store
+	entry      *Entry
+}
+
+func newComeback() *comeback {
+	c := &comeback{now: start.Add(3 * ttl), away: newStore("away"), peer: newStore("peer")}
+	founded, forgot := start.Add(-30*day), versionAt(start.Add(day))
+	c.away.SetPresence(Presence{Since: founded, Synced: start, Current: start})
+	c.peer.SetPresence(Presence{Since: founded, Synced: c.now, Current: c.now, Forgot: forgot, Expired: forgot})
+	c.entry = valueAt(start.Add(-day), "k", "")
+	return c
+}
+
+func TestWhenAMissingEntryCountsAsDeleted(t *testing.T) {
+	t.Parallel()
+	const second = time.Second
+	beforeAbsence := versionAt(start)
+	for name, tt := range map[string]struct {
+		change  func(*comeback)
+		deleted bool
+	}{
+		"a long absence":       {func(*comeback) {}, true},
+		"away for the TTL":     {func(c *comeback) { c.now = start.Add(ttl) }, false},
+		"away a second longer": {func(c *comeback) { c.now = start.Add(ttl + second) }, true},
+
+		"the peer began later":    {func(c *comeback) { c.peer.presence.Since = start.Add(second) }, false},
+		"the peer began then":     {func(c *comeback) { c.peer.presence.Since = start }, true},
+		"the peer was away, too":  {func(c *comeback) { c.peer.presence.Current = start.Add(-day - second) }, false},
+		"the peer left later":     {func(c *comeback) { c.peer.presence.Current = start.Add(-day) }, true},
+		"the peer has never met":  {func(c *comeback) { c.peer.presence.Current = time.Time{} }, false},
+		"the peer's clock jumped": {func(c *comeback) { c.peer.presence.Current = c.now.Add(day) }, true},
+		"the peer lacks entries":  {func(c *comeback) { c.peer.cfg.Partial = func() bool { return true } }, false},
+		"the peer is complete":    {func(c *comeback) { c.peer.cfg.Partial = func() bool { return false } }, true},
+		"its entries do not fit": {func(c *comeback) {
+			c.away.cfg.Limit = 100
+			c.peer.Load(valueAt(start, "new", ""))
+		}, false},
+		"the peer has the entry": {func(c *comeback) {
+			c.peer.Load(c.entry, valueAt(start, keyInBucketOf("k"), ""))
+		}, false},
+
+		"written at the last contact": {func(c *comeback) { c.entry = valueAt(start, "k", "") }, true},
+		"written while away":          {func(c *comeback) { c.entry = valueAt(start.Add(second), "k", "") }, false},
+		"a token":                     {func(c *comeback) { c.entry.Key = TokenPrefix + "admin" }, false},
+		"an ID":                       {func(c *comeback) { c.entry.Key = ClusterKey("id") }, false},
+		"a reserved key":              {func(c *comeback) { c.entry.Key = FreezeKey }, true},
+
+		"a user's key, and only those are forgotten": {func(c *comeback) {
+			c.peer.presence.Expired = beforeAbsence
+		}, true},
+		"a user's key, and only others are forgotten": {func(c *comeback) {
+			c.peer.presence.Forgot = beforeAbsence
+		}, false},
+		"a reserved key, and only those are forgotten": {func(c *comeback) {
+			c.entry.Key, c.peer.presence.Forgot = FreezeKey, beforeAbsence
+		}, true},
+		"a reserved key, and only others are forgotten": {func(c *comeback) {
+			c.entry.Key, c.peer.presence.Expired = FreezeKey, beforeAbsence
+		}, false},
+	} {
+		c := newComeback()
+		tt.change(c)
+		c.away.Load(c.entry)
+
+		dropped := compare(t, c.now, c.away, c.peer).Dropped
+		if deleted := !c.away.Get(c.entry.Key).exists(); deleted != tt.deleted {
+			t.Errorf("%s: deleted: %t", name, deleted)
+		}
+		if reported := len(dropped) == 1; reported != (tt.deleted && !Reserved(c.entry.Key)) {
+			t.Errorf("%s: reported as dropped: %t", name, reported)
+		}
+	}
+}
+
+func TestTombstoneIsNoMissedDeletion(t *testing.T) {
+	t.Parallel()
+	c := newComeback()
+	c.away.Load(tombstoneAt(start.Add(-day), "k"))
+	if dropped := compare(t, c.now, c.away, c.peer).Dropped; len(dropped) > 0 {
+		t.Errorf("dropped %q", keysOf(dropped))
+	}
+}
+
+// An earlier version reports only one version, up to which it has forgotten all tombstones.
+func TestEarlierReleaseShowsMissedDeletions(t *testing.T) {
+	t.Parallel()
+	c := newComeback()
+	c.away.Load(c.entry)
+
+	got, err := c.away.Compare(c.now, AllEntries, askEarlier(c.now, c.peer))
+	if err != nil || keysOf(got.Dropped) != "k" {
+		t.Errorf("dropped %q, %v", keysOf(got.Dropped), err)
+	}
+	if history := c.away.History("k"); keysOf(history) != "k" {
+		t.Errorf("the history has %q, want the dropped value", keysOf(history))
+	}
+}
+
+func TestEntryThatChangesDuringTheComparisonStays(t *testing.T) {
+	t.Parallel()
+	for _, whilePreserving := range []bool{false, true} {
+		c := newComeback()
+		c.away.Load(c.entry)
+		c.away.cfg.Preserve = func([]*Entry) error {
+			if !whilePreserving {
+				t.Error("an entry that stays was saved as dropped")
+			}
+			put(t, c.away, c.now, "k", "new")
+			return nil
+		}
+
+		_, err := c.away.Compare(c.now, AllEntries, func(question []byte) ([]byte, error) {
+			if question[0] == askEntries && !whilePreserving {
+				put(t, c.away, c.now, "k", "new")
+			}
+			return ask(c.now, c.peer)(question)
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		wantContent(t, "k=new ", c.away)
+	}
+}
+
+// Until an agent has compared its store with the peer, it must not spread what may be deleted.
+func TestEntriesThatMayBeDeletedAreWithheld(t *testing.T) {
+	t.Parallel()
+	for name, tt := range map[string]struct {
+		after    time.Duration // since the report of the peer
+		newAgent bool
+		want     string
+	}{
+		"at once":        {want: "recent"},
+		"after a minute": {after: time.Minute, want: "recent"},
+		"later":          {after: time.Minute + time.Second, want: "k recent"},
+		"a new agent":    {newAgent: true, want: "k recent"},
+	} {
+		for _, peerAsks := range []bool{true, false} {
+			c := newComeback()
+			c.away.Load(c.entry, valueAt(c.now, "recent", ""))
+			if peerAsks {
+				compare(t, c.now, c.peer, c.away)
+			} else {
+				c.peer.cfg.Partial = func() bool { return true } // so the entry is not dropped
+				compare(t, c.now, c.away, c.peer)
+			}
+
+			third := newStore("third")
+			if tt.newAgent {
+				third.SetPresence(Presence{Since: c.now})
+			}
+			compare(t, c.now.Add(tt.after), third, c.away)
+			if got := storedKeys(third); got != tt.want {
+				t.Errorf("%s, the peer asks: %t: got %q, want %q", name, peerAsks, got, tt.want)
+			}
+		}
+	}
+}
+
+// An agent that counts as up to date no longer looks for missed deletions.
+func TestWhenAComparisonEndsAnAbsence(t *testing.T) {
+	t.Parallel()
+	partial := func() bool { return true }
+	for name, tt := range map[string]struct {
+		change func(*comeback)
+		ends   bool
+	}{
+		"a complete peer": {func(*comeback) {}, true},
+		"a partial peer":  {func(c *comeback) { c.peer.cfg.Partial = partial }, false},
+		"a partial peer that has forgotten nothing": {func(c *comeback) {
+			c.peer.cfg.Partial = partial
+			c.peer.presence.Forgot, c.peer.presence.Expired = 0, 0
+		}, true},
+		"entries that do not fit": {func(c *comeback) { c.away.cfg.Limit = 10 }, false},
+	} {
+		c := newComeback()
+		c.peer.Load(c.entry)
+		tt.change(c)
+
+		compare(t, c.now, c.away, c.peer)
+		if p := c.away.Presence(); p.Current.Equal(c.now) != tt.ends || p.Synced.Equal(c.now) != tt.ends {
+			t.Errorf("%s: got %+v", name, p)
+		}
+	}
+}
+
+func TestHowFarAComparisonAdvancesThePresence(t *testing.T) {
+	t.Parallel()
+	now := start
+	ago := func(d time.Duration) time.Time { return now.Add(-d) }
+	var never time.Time
+	for name, tt := range map[string]struct{ synced, current, ofPeer, want time.Time }{
+		"to the time of the peer":     {ago(90 * day), ago(90 * day), ago(day), ago(day)},
+		"not back to that time":       {ago(30 * day), ago(30 * day), ago(90 * day), ago(30 * day)},
+		"at twice the clock's speed":  {ago(day), ago(30 * day), never, ago(28 * day)},
+		"after a gap of the TTL":      {ago(ttl), ago(30 * day), never, ago(30*day - 2*ttl)},
+		"not after a longer gap":      {ago(ttl + time.Second), ago(30 * day), never, ago(30 * day)},
+		"not if the clock went back":  {ago(-day), ago(30 * day), never, ago(30 * day)},
+		"not beyond the present":      {ago(day), ago(day), never, now},
+		"to the present at the first": {ago(day), never, never, now},
+	} {
+		s, peer := newStore("a"), newStore("b")
+		s.SetPresence(Presence{Synced: tt.synced, Current: tt.current})
+		peer.SetPresence(Presence{Current: tt.ofPeer})
+
+		compare(t, now, s, peer)
+		if got := s.Presence(); !got.Current.Equal(tt.want) || !got.Synced.Equal(now) {
+			t.Errorf("%s: got %+v, want it current up to %v", name, got, tt.want)
+		}
+	}
+}
+
+func TestStoreReachesAsFarBackAsItsOldestPeer(t *testing.T) {
+	t.Parallel()
+	older, younger := newStore("older"), newStore("younger")
+	older.SetPresence(Presence{Since: start.Add(-day)})
+	younger.SetPresence(Presence{Since: start})
+
+	meet(t, start, older, younger)
+	for _, s := range []*Store{older, younger} {
+		if got := s.Presence().Since; !got.Equal(start.Add(-day)) {
+			t.Errorf("%s has all entries since %v", s.cfg.Writer, got)
+		}
+	}
+}
+
+// An earlier version has forgotten all tombstones that were older than the TTL at its last contact.
+func TestPresenceOfAnEarlierRelease(t *testing.T) {
+	t.Parallel()
+	s, since := newStore("a"), start.Add(-90*day)
+	s.AdoptPresence(since, start)
+	want := Presence{Since: since, Synced: start, Current: start, Forgot: versionAt(start.Add(-ttl))}
+	if got := s.Presence(); got != want {
+		t.Errorf("got %+v, want %+v", got, want)
+	}
+}
+
+// Instances that were deregistered during a long absence must get no traffic again.
+func TestOldInstancesOfOthersAreDiscardedAfterALongAbsence(t *testing.T) {
+	t.Parallel()
+	now := start.Add(ttl + time.Second)
+	for absence, want := range map[time.Duration]string{
+		ttl:               "_balancer/b _service/a/own _service/b/old _service/b/recent _site/us _token/b k",
+		ttl + time.Second: "_balancer/b _service/a/own _service/b/recent _token/b k",
+	} {
+		s := newStore("a")
+		s.SetPresence(Presence{Synced: now.Add(-absence)})
+		putReserved(t, s, start, "_service/a/own", "")
+		for _, key := range []string{"_balancer/b", "_service/b/old", "_site/us", "_token/b", "k"} {
+			s.Load(valueAt(start, key, ""))
+		}
+		s.Load(valueAt(now.Add(-ttl), "_service/b/recent", ""))
+
+		s.DiscardOutdated(now)
+		wantKeys(t, s, want)
+	}
+}

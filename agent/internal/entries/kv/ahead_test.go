@@ -66,3 +66,52 @@ func TestFastClockGivesValuesNoRoom(t *testing.T) {
 		t.Errorf("got %v, %+v", err, got)
 	}
 }
+
+func TestWhenTombstonesDoNotCountAgainstTheLimit(t *testing.T) {
+	t.Parallel()
+	const far = ttl/10 + time.Second
+	for name, tt := range map[string]struct {
+		now    time.Time
+		newest time.Time
+		exempt bool
+	}{
+		"a tenth of the TTL ahead": {start, start.Add(ttl / 10), false},
+		"further ahead":            {start, start.Add(far), true},
+		"a host without a clock":   {time.Unix(0, 0), start.Add(far), false},
+	} {
+		s := newStore("a")
+		s.Merge(tt.now, tombstoneAt(tt.newest, "k"))
+		if exempt := s.Free(tt.now) == s.cfg.Limit; exempt != tt.exempt {
+			t.Errorf("%s: exempt: %t", name, exempt)
+		}
+	}
+}
+
+func TestRoomForTombstonesAheadIsLimited(t *testing.T) {
+	t.Parallel()
+	s := newStore("a")
+	fast := start.Add(300 * day)
+	s.Merge(start, valueAt(fast, "_k", ""))
+	const tombstones = 32<<20 + 100
+	s.used[ofUsers].size, s.used[ofUsers].tombsSize = tombstones, tombstones
+
+	// The room ends when the clock has passed the versions by the TTL.
+	for now, counted := range map[time.Time]int{
+		start:                       100,
+		fast.Add(ttl - time.Second): 100,
+		fast.Add(ttl):               tombstones,
+	} {
+		if got := s.cfg.Limit - s.Free(now); got != counted {
+			t.Errorf("at %v, %d bytes count, want %d", now, got, counted)
+		}
+	}
+}
+
+func TestChangeNeedsOnlyItsGrowthWhileVersionsAreAhead(t *testing.T) {
+	t.Parallel()
+	s := newStore("a")
+	s.Merge(start, valueAt(start.Add(300*day), "k", "123"))
+	if got, err := s.Growth(start, "k", 5); got != 2 || err != nil {
+		t.Errorf("got %d, %v; want 2", got, err)
+	}
+}

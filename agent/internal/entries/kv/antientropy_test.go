@@ -1,9 +1,13 @@
 package kv
 
 import (
+	"bytes"
+	"encoding/binary"
 	"errors"
 	"fmt"
+	"math"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -158,4 +162,411 @@ func FuzzAnswer(f *testing.F) {
 		}
 		_, _ = newStore("c").Compare(start, AllEntries, func([]byte) ([]byte, error) { return b, nil })
 	})
+}
+
+// keyInBucketOf returns another key in the bucket of a key.
+func keyInBucketOf(key string) string {
+	bucket := func(key string) uint8 { return (&Entry{Key: key}).seal().bucket }
+	for i := 0; ; i++ {
+		if other := fmt.Sprint("neighbour", i); bucket(other) == bucket(key) {
+			return other
+		}
+	}
+}
+
+// largeValue is only announced in an answer, and must be fetched.
+var largeValue = strings.Repeat("v", inlineSize+1)
+
+// askIn is ask for a scope and a limit of the answer. It appends the kind of each question to kinds.
+func askIn(scope Scope, other *Store, limit int, kinds *[]byte) Ask {
+	return func(question []byte) ([]byte, error) {
+		*kinds = append(*kinds, question[0])
+		answer, _, err := other.Answer(start, scope, question, limit)
+		return answer, err
+	}
+}
+
+// Either side alone keeps the private entries of two stores apart: an earlier version asks for all
+// entries, and answers with all.
+func TestOtherStoreGetsOnlyPublicEntries(t *testing.T) {
+	t.Parallel()
+	const service = ServicePrefix + "b/web"
+	other := newStore("b")
+	for _, key := range []string{service, keyInBucketOf(service), "_token/b", "_cluster/b"} {
+		other.Load(valueAt(start, key, ""))
+	}
+	other.Load(valueAt(start, "large", largeValue), valueAt(start, "_site/large", largeValue))
+
+	for _, tt := range []struct{ asks, answers Scope }{
+		{PublicEntries, PublicEntries}, {PublicEntries, AllEntries}, {AllEntries, PublicEntries},
+	} {
+		s := newStore("a")
+		_, err := s.Compare(start, tt.asks, askIn(tt.answers, other, MaxAnswer, new([]byte)))
+		if got := storedKeys(s); err != nil || got != service+" _site/large" {
+			t.Errorf("%+v: got %q, %v", tt, got, err)
+		}
+	}
+}
+
+func TestOtherStoreCannotFetchAPrivateValue(t *testing.T) {
+	t.Parallel()
+	other := newStore("b")
+	token := putReserved(t, other, start, "_token/b", "secret")
+	service := putReserved(t, other, start, "_service/b/web", "")
+
+	var fetched []*Entry
+	asks := askIn(PublicEntries, other, MaxAnswer, new([]byte))
+	err := newStore("a").Fetch([]*Entry{token, service}, asks, func(entries []*Entry) bool {
+		fetched = append(fetched, entries...)
+		return true
+	})
+	if err != nil || keysOf(fetched) != service.Key {
+		t.Errorf("got %q, %v", keysOf(fetched), err)
+	}
+}
+
+func TestPrivateEntriesAreNoDifferenceBetweenTwoStores(t *testing.T) {
+	t.Parallel()
+	s, other := newStore("a"), newStore("b")
+	put(t, s, start, "k", "of a")
+	put(t, other, start, "k", "of b")
+	putReserved(t, other, start, "_service/b/web", "old")
+	s.Merge(start, putReserved(t, other, start, "_service/b/web", "new"))
+
+	var kinds []byte
+	c, err := s.Compare(start, PublicEntries, askIn(PublicEntries, other, MaxAnswer, &kinds))
+	if err != nil || !c.Equal || len(kinds) != 1 {
+		t.Errorf("got %+v, %v after the questions %v", c, err, kinds)
+	}
+}
+
+// What one store has forgotten says nothing about the entries of another store.
+func TestOtherStoreShowsNoDeletions(t *testing.T) {
+	t.Parallel()
+	for _, tt := range []struct{ asks, answers Scope }{
+		{PublicEntries, PublicEntries}, {PublicEntries, AllEntries}, {AllEntries, PublicEntries},
+	} {
+		c := newComeback()
+		c.entry.Key = ServicePrefix + "b/web"
+		c.away.Load(c.entry)
+		before := c.away.Presence()
+		comparison := func(s, other *Store) {
+			_, err := s.Compare(c.now, tt.asks, func(question []byte) ([]byte, error) {
+				answer, _, err := other.Answer(c.now, tt.answers, question, MaxAnswer)
+				return answer, err
+			})
+			if err != nil {
+				t.Fatal(err)
+			}
+		}
+
+		comparison(c.away, c.peer)
+		wantKeys(t, c.away, c.entry.Key)
+		if got := c.away.Presence(); got.Expired != 0 || tt.asks == PublicEntries && got != before {
+			t.Errorf("%+v: the presence has become %+v", tt, got)
+		}
+
+		// In the other direction, nothing is withheld.
+		c.away.SetPresence(before)
+		comparison(c.peer, c.away)
+		wantKeys(t, c.peer, c.entry.Key)
+	}
+}
+
+// An agent that is behind starts a comparison of its own.
+func TestAnsweringAgentNoticesThatItIsBehind(t *testing.T) {
+	t.Parallel()
+	for name, tt := range map[string]struct {
+		asking, answering string // their only keys
+		presence          Presence
+		want              bool
+	}{
+		"equal stores":               {"k", "k", Presence{}, false},
+		"it lacks an entry":          {"k", "", Presence{}, true},
+		"it has more entries":        {"", "k", Presence{}, false},
+		"it has more in that bucket": {"k", "k " + keyInBucketOf("k"), Presence{}, false},
+		"the other has expired more": {"k", "k", Presence{Expired: 5}, true},
+		"the other forgot more":      {"", "k", Presence{Forgot: 5}, true},
+		"that makes no difference":   {"k", "k", Presence{Forgot: 5}, false},
+	} {
+		s, other := newStore("a"), newStore("b")
+		s.SetPresence(tt.presence)
+		for store, keys := range map[*Store]string{s: tt.asking, other: tt.answering} {
+			for key := range strings.FieldsSeq(keys) {
+				store.Load(valueAt(start, key, ""))
+			}
+		}
+
+		got := false
+		_, err := s.Compare(start, AllEntries, func(question []byte) ([]byte, error) {
+			answer, behind, err := other.Answer(start, AllEntries, question, MaxAnswer)
+			got = got || behind
+			return answer, err
+		})
+		if err != nil || got != tt.want {
+			t.Errorf("%s: behind: %t, %v", name, got, err)
+		}
+	}
+}
+
+func TestDiffersFromComplete(t *testing.T) {
+	t.Parallel()
+	for _, tt := range []struct{ differs, partial, want bool }{
+		{false, false, false}, {true, false, true}, {true, true, false},
+	} {
+		other := New(Config{Partial: func() bool { return tt.partial }})
+		if tt.differs {
+			other.Load(valueAt(start, "k", ""))
+		}
+		answer, err := ask(start, other)(newStore("a").digestQuestion(start, AllEntries))
+		if err != nil || DiffersFromComplete(answer) != tt.want || DiffersFromComplete(answer[:5]) {
+			t.Errorf("%+v: the answer %x, %v", tt, answer, err)
+		}
+	}
+}
+
+func TestResultOfAComparison(t *testing.T) {
+	t.Parallel()
+	s, other := newStore("a"), newStore("b")
+	put(t, s, start, "k", "lost")
+	other.Load(valueAt(start.Add(time.Hour), "k", "won"), valueAt(start, "large", largeValue))
+
+	c := compare(t, start, s, other)
+	if keysOf(c.New) != "k large" && keysOf(c.New) != "large k" || valuesOf(c.Lost) != "lost" || c.OwnFuture {
+		t.Errorf("new %q, lost %q, own future: %t", keysOf(c.New), valuesOf(c.Lost), c.OwnFuture)
+	}
+
+	for ahead, want := range map[time.Duration]bool{365 * day: false, 366 * day: true} {
+		fast := newStore("fast")
+		fast.Load(valueAt(start.Add(ahead), "k", ""))
+		if got := compare(t, start, fast, other).OwnFuture; got != want {
+			t.Errorf("%v ahead: own future: %t", ahead, got)
+		}
+	}
+}
+
+func TestGained(t *testing.T) {
+	t.Parallel()
+	one := []*Entry{sample()}
+	for _, c := range []Compared{{Merged: Merged{New: one}}, {Dropped: one}, {Expired: 1}} {
+		if !c.Gained() {
+			t.Errorf("%+v counts as no change", c)
+		}
+	}
+	if c := (Compared{Merged: Merged{Lost: one, Future: one, Rejected: 1}}); c.Gained() {
+		t.Errorf("%+v counts as a change", c)
+	}
+}
+
+// An answer may have to fit into a packet.
+func TestShortAnswersBringAllEntries(t *testing.T) {
+	t.Parallel()
+	s, other := newStore("a"), newStore("b")
+	for i := range 3 {
+		put(t, other, start, fmt.Sprint("large", i), largeValue)
+	}
+
+	var kinds []byte
+	_, err := s.Compare(start, AllEntries, askIn(AllEntries, other, 1, &kinds))
+	want := []byte{askDigest, askBuckets, askEntries, askValues, askEntries, askValues, askEntries, askValues}
+	if err != nil || s.Digest() != other.Digest() || !bytes.Equal(kinds, want) {
+		t.Errorf("got %q, %v after the questions %v", storedKeys(s), err, kinds)
+	}
+}
+
+// The other agent reads no more than MaxAnswer bytes, whatever limit the caller has set.
+func TestAnswersStayBelowTheMaximum(t *testing.T) {
+	t.Parallel()
+	other := newStore("b")
+	for i := range 200 {
+		other.Load(valueAt(start, fmt.Sprint(i), largeValue[:inlineSize]))
+	}
+
+	s := newStore("a")
+	_, err := s.Compare(start, AllEntries, func(question []byte) ([]byte, error) {
+		answer, _, err := other.Answer(start, AllEntries, question, math.MaxInt)
+		if len(answer) > MaxAnswer || question[0] == askValues {
+			t.Errorf("the answer to the question %d has %d bytes", question[0], len(answer))
+		}
+		return answer, err
+	})
+	if err != nil || s.Digest() != other.Digest() {
+		t.Errorf("the stores differ: %v", err)
+	}
+}
+
+func TestQuestionsAreLimited(t *testing.T) {
+	t.Parallel()
+	s, other := New(Config{Limit: 8 << 20}), newStore("b")
+	var announced []*Entry
+	for i := range 10_000 {
+		e := valueAt(start, fmt.Sprint(i), "").seal()
+		s.Load(e)
+		announced = append(announced, e)
+	}
+
+	limited := func(question []byte) ([]byte, error) {
+		if len(question) > questionSize+1000 {
+			t.Errorf("the question %d has %d bytes", question[0], len(question))
+		}
+		return ask(start, other)(question)
+	}
+	_, compareErr := s.Compare(start, AllEntries, limited)
+	fetchErr := other.Fetch(announced, limited, func([]*Entry) bool { return true })
+	if err := errors.Join(compareErr, fetchErr); err != nil {
+		t.Error(err)
+	}
+}
+
+// Each comparison of a full store would otherwise transfer all the values that do not fit.
+func TestFullStoreFetchesOnlyWhatMayFit(t *testing.T) {
+	t.Parallel()
+	s, other := New(Config{Writer: "a", Limit: 100, TombstoneTTL: ttl}), newStore("b")
+	for i := range 20 {
+		s.Load(put(t, other, start, fmt.Sprint("small", i), ""))
+		put(t, other, start, fmt.Sprint("small", i), largeValue)
+		put(t, other, start, fmt.Sprint("new", i), "")
+		put(t, other, start, fmt.Sprint("large", i), largeValue)
+	}
+
+	// With the first limit, each answer covers one bucket. With the second, one covers all.
+	for _, limit := range []int{1, 2 * inlineSize} {
+		var kinds []byte
+		c, err := s.Compare(start, AllEntries, askIn(AllEntries, other, limit, &kinds))
+		if err != nil || c.Rejected == 0 || bytes.Count(kinds, []byte{askValues}) > 1 || limit == 1 && c.Rejected > 2 {
+			t.Errorf("limit %d: %d entries were rejected, %v; the questions were %v", limit, c.Rejected, err, kinds)
+		}
+	}
+}
+
+func TestInvalidQuestionsAreRejected(t *testing.T) {
+	t.Parallel()
+	s := newStore("a")
+	digest := func(p Presence) []byte {
+		asking := newStore("b")
+		asking.SetPresence(p)
+		return asking.digestQuestion(start, AllEntries)
+	}
+	entries := func(rest ...byte) []byte { return append(appendTime([]byte{askEntries}, start), rest...) }
+	for name, question := range map[string][]byte{
+		"empty":                   nil,
+		"unknown kind":            {99},
+		"cut digest":              digest(Presence{})[:12],
+		"cut presence":            digest(Presence{})[:18],
+		"expired beyond versions": digest(Presence{Expired: maxVersion + 1}),
+		"forgot beyond versions":  digest(Presence{Forgot: maxVersion + 1}),
+		"too few buckets":         append([]byte{askBuckets}, make([]byte, 4*Buckets-4)...),
+		"too many buckets":        append([]byte{askBuckets}, make([]byte, 4*Buckets+4)...),
+		"cut hashes":              entries(7, 1, 0, 0, 0),
+		"a bucket twice":          entries(7, 0, 7, 0),
+		"a count that overflows":  binary.AppendUvarint(entries(7), 1<<61),
+		"cut key":                 {askValues, 0, 0, 0, 0, 0, 0, 0, 0, 5, 'k'},
+	} {
+		if _, _, err := s.Answer(start, AllEntries, question, MaxAnswer); !errors.Is(err, ErrDamaged) {
+			t.Errorf("%s: got %v", name, err)
+		}
+	}
+}
+
+// A comparison that fails must not count as complete, and must store nothing that was not written.
+func TestInvalidAnswersFailTheComparison(t *testing.T) {
+	t.Parallel()
+	other := newStore("b")
+	e := put(t, other, start, "k", largeValue)
+	tail, renamed, changed := *e, *e, *e
+	tail.omitted = uint32(len(e.Value) - 1)
+	renamed.Key = "other"
+	changed.Value = []byte("changed")
+	bound := e.appendBound(nil, ID{})
+
+	// withEntry is an answer to askEntries for one bucket.
+	withEntry := func(encoded []byte) []byte { return appendBytes([]byte{1, 0}, encoded) }
+	value := appendBytes(nil, e.Append(nil))
+	for name, tt := range map[string]struct {
+		to     byte
+		answer []byte
+	}{
+		"no digest":       {askDigest, nil},
+		"cut digest":      {askDigest, []byte{1, 0, 0}},
+		"too few buckets": {askBuckets, make([]byte, Buckets/8-1)},
+		"no bucket done":  {askEntries, []byte{0, 0}},
+		"too many done":   {askEntries, []byte{2, 0}},
+		"cut entry":       {askEntries, []byte{1, 0, 9, 0}},
+		"invalid entry":   {askEntries, withEntry([]byte{0})},
+		"a tail":          {askEntries, withEntry(tail.appendTail(nil))},
+		"a bound entry":   {askEntries, withEntry(bound)},
+		"no value":        {askValues, nil},
+		"cut value":       {askValues, value[:100]},
+		"invalid value":   {askValues, []byte{1, 0}},
+		"an announcement": {askValues, appendBytes(nil, e.appendAnnouncement(nil))},
+		"another key":     {askValues, appendBytes(nil, renamed.Append(nil))},
+		"another value":   {askValues, appendBytes(nil, changed.Append(nil))},
+		"too many values": {askValues, slices.Concat(value, value)},
+	} {
+		s, answered := newStore("a"), false
+		_, err := s.Compare(start, AllEntries, func(question []byte) ([]byte, error) {
+			if question[0] == tt.to && !answered {
+				answered = true
+				return tt.answer, nil
+			}
+			return ask(start, other)(question)
+		})
+		if !errors.Is(err, ErrDamaged) || storedKeys(s) != "" || !s.Presence().Synced.IsZero() {
+			t.Errorf("%s: got %v, the keys %q and %+v", name, err, storedKeys(s), s.Presence())
+		}
+	}
+}
+
+func TestLostConnectionFailsTheComparison(t *testing.T) {
+	t.Parallel()
+	lost := errors.New("connection lost")
+	other := newStore("b")
+	put(t, other, start, "k", largeValue)
+	putReserved(t, other, start, "_k", largeValue)
+
+	// The questions are for the digest, the buckets, the entries, and each of the values.
+	for failing := 1; failing <= 5; failing++ {
+		s, asked := newStore("a"), 0
+		_, err := s.Compare(start, AllEntries, func(question []byte) ([]byte, error) {
+			asked++
+			if asked == failing {
+				return nil, lost
+			}
+			return ask(start, other)(question)
+		})
+		if !errors.Is(err, lost) || !s.Presence().Synced.IsZero() {
+			t.Errorf("question %d: got %v and %+v", failing, err, s.Presence())
+		}
+	}
+}
+
+func TestFetchSkipsWhatIsKnownOrGone(t *testing.T) {
+	t.Parallel()
+	s, other := newStore("a"), newStore("b")
+	var announced []*Entry
+	for _, key := range []string{"known", "outdated", "changed", "gone", "newer", "new"} {
+		announced = append(announced, put(t, other, start, key, "announced"))
+	}
+	s.Load(announced[0], valueAt(start.Add(day), "outdated", ""), valueAt(start.Add(-day), "newer", ""))
+	put(t, other, start, "changed", "since")
+	other.remove(other.Get("gone"))
+
+	var fetched []*Entry
+	err := s.Fetch(announced, ask(start, other), func(entries []*Entry) bool {
+		fetched = append(fetched, entries...)
+		return true
+	})
+	if err != nil || keysOf(fetched) != "newer new" {
+		t.Errorf("got %q, %v", keysOf(fetched), err)
+	}
+}
+
+// A bound message has other data in place of its writer, so only its hash shows that it is known.
+func TestStoreHasTheEntryOfABoundMessage(t *testing.T) {
+	t.Parallel()
+	s := newStore("!") // sorts before the tag
+	announced, _ := received(t, put(t, s, start, "k", "v").AppendBound(nil, ID{Name: "id"}, "b", 1000))
+	if !s.Has(announced) {
+		t.Error("the store would fetch its own entry")
+	}
 }

@@ -2,6 +2,9 @@ package kv
 
 import (
 	"bytes"
+	"errors"
+	"reflect"
+	"strings"
 	"testing"
 	"time"
 )
@@ -33,6 +36,58 @@ func TestBoundMessages(t *testing.T) {
 		}
 		if length := len(bytes.Join(msgs, nil)); carried != inMessage || !announced || length > limit {
 			t.Errorf("%d bytes: value in a message: %t, announced to earlier releases: %t, length %d", size, carried, announced, length)
+		}
+	}
+}
+
+// Agents compare the tag in a message with that of their store, so it must not change.
+func TestTagOfReleases(t *testing.T) {
+	t.Parallel()
+	if got := (ID{Name: "0123456789abcdef", Birth: "ignored"}).Tag(); got != 0x5ff6c45c9b635362 {
+		t.Errorf("got %#x", got)
+	}
+}
+
+func TestValuesNearTheBoundOfEarlierReleases(t *testing.T) {
+	t.Parallel()
+	for size, needsPair := range map[int]bool{504: false, 505: true} {
+		e := put(t, newStore("a"), start, "k", strings.Repeat("v", size))
+		if got := e.BoundPair(ID{}, 1300) != nil; got != needsPair {
+			t.Errorf("%d bytes: a pair of messages: %t", size, got)
+		}
+		if hasValue := bytes.Contains(e.AppendBound(nil, ID{}, "b", 1300), e.Value); hasValue == needsPair {
+			t.Errorf("%d bytes: the single message has the value: %t", size, hasValue)
+		}
+	}
+}
+
+func TestUnbind(t *testing.T) {
+	t.Parallel()
+	value, tombstone := sample().seal(), sample().burial()
+	bound := func(e *Entry) []byte { return e.AppendBound(nil, ID{Name: "id"}, "b", 1000) }
+	replace := func(old, with string) []byte {
+		return bytes.Replace(bound(value), []byte(old), []byte(with), 1)
+	}
+	withoutTag := tombstone.AppendMessage(nil, tombstone.Writer, 1)
+	withoutTag[0] |= flagBound
+
+	for name, tt := range map[string]struct {
+		message []byte
+		want    *Entry
+		err     error
+	}{
+		"a value":         {message: bound(value), want: value},
+		"a tombstone":     {message: bound(tombstone), want: tombstone},
+		"a plain entry":   {message: value.Append(nil)},
+		"an announcement": {message: value.AppendMessage(nil, "b", 1)},
+		"a changed value": {message: replace("value", "other"), err: ErrDamaged},
+		"another writer":  {message: replace("web-1", "web-2"), err: ErrDamaged},
+		"no tag":          {message: withoutTag, err: ErrDamaged},
+	} {
+		announced, from := received(t, tt.message)
+		got, _, err := Unbind(tt.message, announced, from)
+		if !errors.Is(err, tt.err) || !reflect.DeepEqual(got, tt.want) {
+			t.Errorf("%s: got %+v, %v", name, got, err)
 		}
 	}
 }

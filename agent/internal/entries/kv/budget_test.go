@@ -128,3 +128,158 @@ func TestLimit(t *testing.T) {
 	}
 	remove(t, s, start, "y") // possible in a full store
 }
+
+func TestWriteMayFillTheStoreExactly(t *testing.T) {
+	t.Parallel()
+	const limit = 1000
+	for _, withTombstone := range []bool{false, true} {
+		for excess, fits := range map[int]bool{0: true, 1: false} {
+			s := New(Config{Writer: "a", Limit: limit, TombstoneTTL: ttl})
+			if withTombstone {
+				s.Load(tombstoneAt(start.Add(-ttl), "old"))
+			}
+
+			w := Write{Key: "k", Value: make([]byte, limit-Size("k", nil)+excess)}
+			admitted := s.Admits(start, w) == nil
+			if _, err := s.Write(start, w); (err == nil) != fits || admitted != fits || s.Stats().Size > limit {
+				t.Errorf("tombstone %t, excess %d: got %v, admitted: %t", withTombstone, excess, err, admitted)
+			}
+		}
+	}
+}
+
+// Otherwise an operator could not shrink a store that other agents have filled.
+func TestStoreAboveItsLimitAcceptsWritesThatNeedNoRoom(t *testing.T) {
+	t.Parallel()
+	s := New(Config{Writer: "a", Limit: 100, TombstoneTTL: ttl})
+	s.Load(valueAt(start, "k", "old"), tombstoneAt(start.Add(-ttl), "gone"))
+
+	put(t, s, start, "k", "new")
+	if m := s.Merge(start, valueAt(start.Add(time.Second), "k", "one")); len(m.New) != 1 {
+		t.Errorf("a value of the same size from another agent: got %+v", m)
+	}
+	wantKeys(t, s, "-gone k")
+
+	_, err := s.Write(start, Write{Key: "k", Value: []byte("more")})
+	if full, ok := errors.AsType[*FullError](err); !ok || full.Free != 0 {
+		t.Errorf("a larger value: got %v, want no free space", err)
+	}
+}
+
+func TestFullErrorSaysWhenTheWriteFits(t *testing.T) {
+	t.Parallel()
+	each := Size("1", nil)
+	s := New(Config{Writer: "a", Limit: 4 * each, TombstoneTTL: ttl})
+	for i, age := range []time.Duration{ttl, 3 * day, 2 * day, day} {
+		s.Load(tombstoneAt(start.Add(-age), fmt.Sprint(i)))
+	}
+
+	for need, until := range map[int]time.Time{
+		2 * each:   start.Add(ttl - 3*day + time.Second),
+		2*each + 1: start.Add(ttl - 2*day + time.Second),
+		4*each + 1: {},
+	} {
+		_, err := s.Write(start, Write{Key: "k", Value: make([]byte, need-each)})
+		want := FullError{Need: need, Free: each, Deleted: 3 * each, Until: until}
+		if got, ok := errors.AsType[*FullError](err); !ok || *got != want {
+			t.Errorf("got %v, want %v", err, &want)
+		}
+	}
+	wantKeys(t, s, "-0 -1 -2 -3") // a write that fails forgets nothing
+}
+
+// The write then creates the key anew.
+func TestWriteForgetsTheTombstoneOfItsOwnKey(t *testing.T) {
+	t.Parallel()
+	each := Size("k", nil)
+	s := New(Config{Writer: "a", Limit: 2 * each, TombstoneTTL: ttl})
+	s.Load(tombstoneAt(start.Add(-3*ttl), "k"), tombstoneAt(start.Add(-2*ttl), "x"))
+
+	e := put(t, s, start, "k", strings.Repeat("v", each))
+	if e.Previous != 0 || s.Stats().Size != 2*each {
+		t.Errorf("got %+v in a store with %+v", e, s.Stats())
+	}
+}
+
+func TestRoomForEntriesOfOtherAgents(t *testing.T) {
+	t.Parallel()
+	const limit = 1000
+	later := start.Add(time.Second)
+	for name, tt := range map[string]struct {
+		present, received *Entry
+		budget            budget
+		room              int
+	}{
+		"a user's key":       {nil, valueAt(later, "k", "v"), ofUsers, 2 * limit},
+		"a copy of a site":   {nil, valueAt(later, "_site/us", "v"), ofCopies, 1 << 30},
+		"a new service":      {nil, valueAt(later, "_service/b", "v"), ofAgents, 128 << 20},
+		"a returned service": {tombstoneAt(start, "_service/b"), valueAt(later, "_service/b", "v"), ofAgents, 128 << 20},
+		"a changed service":  {valueAt(start, "_service/b", ""), valueAt(later, "_service/b", "v"), ofAgents, 256 << 20},
+	} {
+		for excess := range 2 {
+			s := New(Config{Writer: "a", Limit: limit, TombstoneTTL: ttl})
+			if tt.present != nil {
+				s.Load(tt.present)
+			}
+			s.used[tt.budget].size += tt.room - tt.received.size() + excess // of other entries
+
+			if m := s.Merge(start, tt.received); m.Rejected != excess || len(m.New) != 1-excess {
+				t.Errorf("%s, %d bytes above its room: got %+v", name, excess, m)
+			}
+		}
+	}
+}
+
+// A writer whose clock is behind the versions has this room, too; see ahead.go.
+func TestTombstonesOfOtherAgentsHaveExtraRoom(t *testing.T) {
+	t.Parallel()
+	const limit = 1000
+	e := tombstoneAt(start, "k")
+	for excess := range 2 {
+		s := New(Config{Writer: "a", Limit: limit, TombstoneTTL: ttl})
+		others := 32<<20 - e.size() + excess
+		s.used[ofUsers].size, s.used[ofUsers].tombsSize = 2*limit+others, others
+
+		if m := s.Merge(start, e); m.Rejected != excess {
+			t.Errorf("%d bytes above the room: got %+v", excess, m)
+		}
+	}
+}
+
+func TestWhenAReceivedEntryDisplacesOldTombstones(t *testing.T) {
+	t.Parallel()
+	for name, tt := range map[string]struct {
+		key  string
+		size int
+		want string
+	}{
+		"it fits":                      {"k", 0, "k -old"},
+		"it fits without them":         {"k", 100, "k"},
+		"it does not fit":              {"k", 1000, ""},
+		"it has another budget":        {"_k", 100, "-old"},
+		"its own is not counted twice": {"old", 201, ""},
+	} {
+		s := New(Config{Writer: "a", Limit: 1000, TombstoneTTL: ttl})
+		s.Load(tombstoneAt(start.Add(-ttl), "old"))
+
+		// Other entries leave 200 bytes for users, and none for agents. Other tombstones have used up
+		// the extra room.
+		s.used[ofUsers].tombsSize += aheadLimit
+		s.used[ofUsers].size = 2*1000 + aheadLimit - 200
+		s.used[ofAgents].size = 2 * ReservedLimit
+
+		s.Merge(start, valueAt(start, tt.key, strings.Repeat("v", tt.size)))
+		if got := storedKeys(s); got != tt.want {
+			t.Errorf("%s: got the keys %q, want %q", name, got, tt.want)
+		}
+	}
+}
+
+func TestAgentCannotWriteBeyondItsBudget(t *testing.T) {
+	t.Parallel()
+	s := newStore("a")
+	s.used[ofAgents].size = 2 * ReservedLimit
+	if _, err := s.WriteReserved(start, Write{Key: "_k"}); !errors.Is(err, ErrReservedFull) {
+		t.Errorf("got %v, want %v", err, ErrReservedFull)
+	}
+}

@@ -3,6 +3,7 @@ package kv
 import (
 	"fmt"
 	"math/rand/v2"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -136,5 +137,121 @@ func TestFuture(t *testing.T) {
 	wrong := time.Unix(0, 0)
 	if m := s.Merge(wrong, put(t, newStore("b"), start.Add(time.Hour), "x", "2")); len(m.New) != 1 {
 		t.Errorf("on a host without a clock: got %+v, want the entry", m)
+	}
+}
+
+func TestMergeDecidesBetweenTwoWrites(t *testing.T) {
+	t.Parallel()
+	// The value of each entry is its writer.
+	value := func(writer string, version, previous Version) Entry {
+		return Entry{Value: []byte(writer), Writer: writer, Version: version, Previous: previous}
+	}
+	tombstone := func(writer string, version, previous Version) Entry {
+		return Entry{Deleted: true, Writer: writer, Version: version, Previous: previous}
+	}
+	for name, tt := range map[string]struct {
+		key               string
+		present, received Entry
+		want              Entry
+		lost              string
+	}{
+		"the same entry":        {"k", value("a", 20, 10), value("a", 20, 10), value("a", 20, 10), ""},
+		"its successor":         {"k", value("b", 20, 10), value("a", 30, 20), value("a", 30, 20), ""},
+		"its predecessor":       {"k", value("a", 30, 20), value("b", 20, 10), value("a", 30, 20), ""},
+		"concurrent and newer":  {"k", value("b", 20, 10), value("a", 30, 10), value("a", 30, 10), "b"},
+		"concurrent and older":  {"k", value("a", 30, 10), value("b", 20, 10), value("a", 30, 10), "b"},
+		"a newer deletion":      {"k", value("b", 20, 10), tombstone("a", 30, 10), tombstone("a", 30, 10), "b"},
+		"an older deletion":     {"k", value("a", 30, 10), tombstone("b", 20, 10), value("a", 30, 10), ""},
+		"newer than a deletion": {"k", tombstone("b", 20, 10), value("a", 30, 10), value("a", 30, 10), ""},
+		"a greater writer":      {"k", value("a", 20, 10), value("b", 20, 10), value("b", 21, 20), "a"},
+		"a lesser writer":       {"k", value("b", 20, 10), value("a", 20, 10), value("b", 20, 10), "a"},
+
+		// Entries of agents have no history, and the version above theirs is for their burial.
+		"reserved and newer":       {"_k", value("b", 20, 10), value("a", 30, 10), value("a", 30, 10), ""},
+		"reserved and older":       {"_k", value("a", 30, 10), value("b", 20, 10), value("a", 30, 10), ""},
+		"reserved, greater writer": {"_k", value("a", 20, 10), value("b", 20, 10), value("b", 20, 10), ""},
+	} {
+		tt.present.Key, tt.received.Key, tt.want.Key = tt.key, tt.key, tt.key
+		s := newStore("s")
+		s.Load(&tt.present)
+
+		m := s.Merge(start, &tt.received)
+		if got := s.Get(tt.key); !reflect.DeepEqual(got, tt.want.seal()) {
+			t.Errorf("%s: got %+v, want %+v", name, got, tt.want)
+		}
+		changed := tt.want.Writer != tt.present.Writer
+		if valuesOf(m.Lost) != tt.lost || len(m.Lost) != len(tt.lost) || (len(m.New) == 1) != changed {
+			t.Errorf("%s: lost %q, new %q", name, keysOf(m.Lost), keysOf(m.New))
+		}
+	}
+}
+
+// The name of the writer decides before the hash does. Two entries of one writer can have the same
+// version after that writer has lost its file.
+func TestOrderOfEqualVersions(t *testing.T) {
+	t.Parallel()
+	entry := func(writer string, value int) *Entry {
+		return (&Entry{Key: "k", Version: 20, Writer: writer, Value: fmt.Append(nil, value)}).seal()
+	}
+	for i := range 20 {
+		if a, b := entry("a", i), entry("b", i); !b.newer(a) || a.newer(b) || a.newer(a) {
+			t.Errorf("value %d: the greater name must win", i)
+		}
+		if x, y := entry("a", i), entry("a", i+1); x.newer(y) != (x.sum > y.sum) {
+			t.Errorf("value %d: the greater hash must win", i)
+		}
+	}
+}
+
+func TestVersionsAreAcceptedUpToAYearAhead(t *testing.T) {
+	t.Parallel()
+	for name, tt := range map[string]struct {
+		clock, written time.Time
+		accepted       bool
+	}{
+		"a year ahead":             {start, start.Add(365 * day), true},
+		"more":                     {start, start.Add(365*day + time.Millisecond), false},
+		"a clock just before 2025": {epoch.Add(-day), start, true},
+		"a clock near the end":     {lastClock.Time().Add(-day), start, true},
+	} {
+		m := newStore("a").Merge(tt.clock, valueAt(tt.written, "k", ""))
+		if (len(m.New) == 1) != tt.accepted || (len(m.Future) == 1) == tt.accepted {
+			t.Errorf("%s: got %+v", name, m)
+		}
+	}
+}
+
+// Agents of all versions read the time of a write from its version.
+func TestVersionOfATime(t *testing.T) {
+	t.Parallel()
+	first := time.Date(2025, 1, 1, 0, 0, 0, 0, time.UTC)
+	for at, want := range map[time.Time]Version{
+		first.Add(time.Second):  1000 << 12,
+		lastClock.Time():        lastClock &^ (1<<12 - 1),
+		first.Add(-time.Second): 0,
+		first.AddDate(67, 0, 0): 0,
+		time.Unix(0, 0):         0,
+	} {
+		if got := versionAt(at); got != want || got != 0 && !got.Time().Equal(at) {
+			t.Errorf("%v: got %d, want %d", at, got, want)
+		}
+	}
+}
+
+// One version stays free for a burial or a reissue. Larger steps would let a busy writer outrun
+// the clock.
+func TestWritesOfOneMillisecondAdvanceByTwo(t *testing.T) {
+	t.Parallel()
+	s := newStore("a")
+	s.Merge(start, valueAt(start.Add(time.Minute), "of a fast clock", ""))
+	entries, err := s.Write(start, Write{Key: "1"}, Write{Key: "2"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.Merge(start, valueAt(start, "of another agent", ""))
+	third := put(t, s, start, "3", "")
+
+	if first := entries[0].Version; entries[1].Version != first+2 || third.Version != first+4 {
+		t.Errorf("got the versions %d, %d and %d", first, entries[1].Version, third.Version)
 	}
 }

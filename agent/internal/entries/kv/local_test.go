@@ -61,3 +61,48 @@ func TestEntriesOfOtherPackagesRaiseTheIndex(t *testing.T) {
 		}
 	}
 }
+
+func TestListWithOverrides(t *testing.T) {
+	t.Parallel()
+	s := newStore("a")
+	for _, key := range []string{"b/2", "b/4", "b/5"} {
+		put(t, s, start, key, "s"+key[2:])
+	}
+	for _, key := range []string{"a/0", "b/0", "b/1", "b/4", "b/6", "b/7", "c/0"} {
+		s.Override(key, valueAt(start, key, "o"+key[2:]))
+	}
+
+	// The values begin with "s" if they are stored, and with "o" if they are overrides.
+	for _, tt := range []struct{ after, stopAt, want string }{
+		{want: "o0 o1 s2 o4 s5 o6 o7"},
+		{after: "b/4", want: "s5 o6 o7"},
+		{stopAt: "b/0", want: "o0"},
+		{stopAt: "b/2", want: "o0 o1 s2"},
+		{stopAt: "b/4", want: "o0 o1 s2 o4"},
+		{stopAt: "b/6", want: "o0 o1 s2 o4 s5 o6"},
+	} {
+		var got []*Entry
+		s.Local().Each("b/", tt.after, func(e *Entry) bool {
+			got = append(got, e)
+			return e.Key != tt.stopAt
+		})
+		if valuesOf(got) != tt.want {
+			t.Errorf("%+v: got %q", tt, valuesOf(got))
+		}
+	}
+}
+
+// A handler would run again for each reported change.
+func TestOverrideThatChangesNothingIsNotReported(t *testing.T) {
+	t.Parallel()
+	s := newStore("a")
+	stored := put(t, s, start, "k", "v")
+	before := s.Changes()
+
+	s.Override("missing", nil)
+	s.Override("k", stored)
+	s.Override("k", nil)
+	if got := s.Changes() - before; got != 0 {
+		t.Errorf("%d changes were reported", got)
+	}
+}

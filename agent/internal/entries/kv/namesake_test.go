@@ -32,3 +32,36 @@ func TestNamesakesPause(t *testing.T) {
 		}
 	}
 }
+
+// Only entries that this agent would correct must wait. All others are news.
+func TestWhichEntriesUnderTheOwnNameWait(t *testing.T) {
+	t.Parallel()
+	const service = ServicePrefix + "a/web"
+	for name, tt := range map[string]struct {
+		key, writer string
+		buried      bool
+		interval    time.Duration
+		want        int // of 6
+	}{
+		"its own service":          {key: service, writer: "a", want: 1 + 3},
+		"just within the period":   {key: service, writer: "a", interval: 3 * time.Second, want: 1 + 3 + 1},
+		"one in each period":       {key: service, writer: "a", interval: 10 * time.Second, want: 6},
+		"the clock goes back":      {key: service, writer: "a", interval: -10 * time.Second, want: 6},
+		"burials":                  {key: service, writer: "a", buried: true, want: 6},
+		"another writer's service": {key: service, writer: "b", want: 6},
+		"a key of a user":          {key: "k", writer: "a", want: 6},
+	} {
+		s, taken := newStore("a"), 0
+		for i := range 6 {
+			e := valueAt(start.Add(time.Duration(i)*time.Second), tt.key, "")
+			e.Writer = tt.writer
+			if tt.buried {
+				e = e.burial()
+			}
+			taken += len(s.Merge(start.Add(time.Duration(i)*tt.interval), e).New)
+		}
+		if taken != tt.want {
+			t.Errorf("%s: took %d entries, want %d", name, taken, tt.want)
+		}
+	}
+}

@@ -2,6 +2,7 @@ package kv
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -68,5 +69,73 @@ func TestLimitsOfMarks(t *testing.T) {
 	}
 	if _, err := s.Protect(start, "more", true); err == nil || s.Protected("more") {
 		t.Errorf("one mark above the limit: got %v, want an error", err)
+	}
+}
+
+func TestProtectAndUnprotect(t *testing.T) {
+	t.Parallel()
+	s := newStore("a")
+	for _, step := range []struct {
+		key           string
+		protect       bool
+		written, keys string
+	}{
+		{"app/x", true, "_protect/app/x", "[app/x]"},
+		{"app/x", true, "", "[app/x]"},
+		{"db/x", true, "_protect/db/x", "[app/x]"},
+		{"app/a", true, "_protect/app/a", "[app/a app/x]"},
+		{"app/x", false, "-_protect/app/x", "[app/a]"},
+		{"app/x", false, "", "[app/a]"},
+	} {
+		entries, err := s.Protect(start, step.key, step.protect)
+		keys := fmt.Sprint(s.ProtectedKeys("app/"))
+		if err != nil || keysOf(entries) != step.written || keys != step.keys {
+			t.Errorf("%+v: wrote %q, %v; the protected keys are %s", step, keysOf(entries), err, keys)
+		}
+
+		_, err = s.Write(start, Write{Key: step.key, Value: []byte("v")})
+		if s.Protected(step.key) != step.protect || (err != nil) != step.protect {
+			t.Errorf("%+v: protected: %t; a write got %v", step, s.Protected(step.key), err)
+		}
+	}
+}
+
+// The key of the mark must be valid, too.
+func TestWhichKeysCanBeProtected(t *testing.T) {
+	t.Parallel()
+	longest := strings.Repeat("k", MaxKey-len(ProtectPrefix))
+	for key, want := range map[string]error{longest: nil, longest + "k": ErrKey, "_k": ErrKey, "": ErrKey} {
+		for _, protect := range []bool{true, false} {
+			if _, err := newStore("a").Protect(start, key, protect); !errors.Is(err, want) {
+				t.Errorf("%.10q with %d bytes, protect %t: got %v", key, len(key), protect, err)
+			}
+		}
+	}
+}
+
+func TestEachProtectedKeyCountsOnce(t *testing.T) {
+	t.Parallel()
+	s := newStore("a")
+	entries, err := s.Write(start,
+		Write{Key: "b", Protect: true}, Write{Key: "a", Protect: true}, Write{Key: "b", Protect: true})
+	if want := "b a b _protect/a _protect/b"; err != nil || keysOf(entries) != want {
+		t.Fatalf("got %q, %v; want %q", keysOf(entries), err, want)
+	}
+
+	_, err = s.Write(start, Write{Key: "a", Flags: 1}, Write{Key: "b", Flags: 1}, Write{Key: "a", Flags: 2})
+	if refusal, ok := errors.AsType[*ProtectedError](err); !ok || !slices.Equal(refusal.Keys, []string{"a", "b"}) {
+		t.Errorf("got %v, want the keys a and b", err)
+	}
+}
+
+// Agents that protect keys at the same time can exceed the limit together.
+func TestStoreWithTooManyMarksAcceptsWrites(t *testing.T) {
+	t.Parallel()
+	s := newStore("a")
+	for i := range maxMarks + 1 {
+		s.Load(valueAt(start, ProtectPrefix+strconv.Itoa(i), ""))
+	}
+	if _, err := s.Write(start, Write{Key: "plain"}); err != nil {
+		t.Error(err)
 	}
 }

@@ -1,6 +1,7 @@
 package kv
 
 import (
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"testing"
@@ -26,5 +27,42 @@ func TestRoomPredictsWrites(t *testing.T) {
 	}
 	if refused == 0 {
 		t.Error("the store was never full")
+	}
+}
+
+func TestPredictionsRejectInvalidWrites(t *testing.T) {
+	t.Parallel()
+	s := newStore("a")
+	for _, tt := range []struct {
+		key  string
+		size int
+		want error
+	}{
+		{"k", 0, nil},
+		{"k", MaxValue, nil},
+		{"k", MaxValue + 1, ErrValueSize},
+		{"", 0, ErrKey},
+		{TokenPrefix + "admin", 0, ErrKey},
+	} {
+		_, growthErr := s.Growth(start, tt.key, tt.size)
+		admitsErr := s.Admits(start, Write{Key: tt.key, Value: make([]byte, tt.size)})
+		if !errors.Is(growthErr, tt.want) || !errors.Is(admitsErr, tt.want) {
+			t.Errorf("%+v: got %v and %v", tt, growthErr, admitsErr)
+		}
+	}
+	if _, err := s.Growth(start, "k", -1); !errors.Is(err, ErrValueSize) {
+		t.Errorf("a negative size: got %v", err)
+	}
+}
+
+// Free has counted a tombstone that may be forgotten, so Growth must not subtract it again.
+func TestGrowthOverATombstone(t *testing.T) {
+	t.Parallel()
+	s := newStore("a")
+	s.Load(tombstoneAt(start, "k"))
+	for age, want := range map[time.Duration]int{ttl - time.Second: 5, ttl: Size("k", nil) + 5} {
+		if got, err := s.Growth(start.Add(age), "k", 5); got != want || err != nil {
+			t.Errorf("after %v: got %d, %v; want %d", age, got, err, want)
+		}
 	}
 }

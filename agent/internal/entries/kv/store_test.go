@@ -3,6 +3,7 @@ package kv
 import (
 	"errors"
 	"fmt"
+	"reflect"
 	"strings"
 	"testing"
 	"time"
@@ -121,5 +122,247 @@ func TestOneKeyTwiceInAWrite(t *testing.T) {
 			t.Errorf("%v: the writes count as concurrent", tt.writes)
 		}
 		wantContent(t, tt.want, s, other)
+	}
+}
+
+// putReserved is put for a key of the agent.
+func putReserved(t *testing.T, s *Store, now time.Time, key, value string) *Entry {
+	t.Helper()
+	entries, err := s.WriteReserved(now, Write{Key: key, Value: []byte(value)})
+	if err != nil || len(entries) != 1 {
+		t.Fatalf("put %s: %v, %v", key, entries, err)
+	}
+	return entries[0]
+}
+
+// valueAt returns an entry that the agent "other" has created at a time.
+func valueAt(written time.Time, key, value string) *Entry {
+	version := versionAt(written)
+	return &Entry{Key: key, Value: []byte(value), Version: version, Created: version, Writer: "other"}
+}
+
+// tombstoneAt returns a deletion that the agent "other" has made at a time.
+func tombstoneAt(written time.Time, key string) *Entry {
+	return &Entry{Key: key, Version: versionAt(written), Writer: "other", Deleted: true}
+}
+
+// keysOf returns the keys of entries as text. A tombstone has a "-" before its key.
+func keysOf(entries []*Entry) string {
+	keys := make([]string, len(entries))
+	for i, e := range entries {
+		keys[i] = e.Key
+		if e.Deleted {
+			keys[i] = "-" + e.Key
+		}
+	}
+	return strings.Join(keys, " ")
+}
+
+// valuesOf returns the values of entries as text.
+func valuesOf(entries []*Entry) string {
+	values := make([]string, len(entries))
+	for i, e := range entries {
+		values[i] = string(e.Value)
+	}
+	return strings.Join(values, " ")
+}
+
+// storedKeys is keysOf for all entries of a store.
+func storedKeys(s *Store) string { return keysOf(s.selected(func(string) bool { return true })) }
+
+func TestOneInvalidWriteFailsAll(t *testing.T) {
+	t.Parallel()
+	for name, write := range map[string]Write{
+		"invalid key":      {Key: "a\nb"},
+		"key of the agent": {Key: TokenPrefix + "admin"},
+		"large value":      {Key: "k", Value: make([]byte, MaxValue+1)},
+		"failed condition": {Key: "k", If: new(Version(7))},
+		"no room for both": {Key: "k", Value: make([]byte, 500)},
+	} {
+		s := New(Config{Writer: "a", Limit: 1000, TombstoneTTL: ttl})
+		entries, err := s.Write(start, Write{Key: "valid", Value: make([]byte, 500)}, write)
+		if err == nil || len(entries) > 0 || storedKeys(s) != "" {
+			t.Errorf("%s: got %v, and the store has %q", name, err, storedKeys(s))
+		}
+	}
+}
+
+// Other agents would drop such an entry as damaged.
+func TestAgentCannotWriteInvalidKey(t *testing.T) {
+	t.Parallel()
+	s := newStore("a")
+	_, err := s.WriteReserved(start, Write{Key: "_valid"}, Write{Key: ServicePrefix + "a\nb"})
+	if !errors.Is(err, ErrKey) || storedKeys(s) != "" {
+		t.Errorf("got %v, and the store has %q", err, storedKeys(s))
+	}
+}
+
+func TestVersionsInTheLifeOfAKey(t *testing.T) {
+	t.Parallel()
+	s := newStore("a")
+	var last Entry
+	for _, step := range []struct {
+		name            string
+		delete, creates bool
+	}{
+		{name: "creation", creates: true},
+		{name: "change"},
+		{name: "deletion", delete: true},
+		{name: "second creation", creates: true},
+	} {
+		_, err := s.Write(start, Write{Key: "k", Value: []byte("v"), Flags: 7, Delete: step.delete})
+		if err != nil {
+			t.Fatal(err)
+		}
+		got := s.Get("k")
+
+		want := Entry{Key: "k", Writer: "a", Deleted: step.delete}
+		want.Version, want.Previous, want.Created = got.Version, last.Version, last.Created
+		if step.creates {
+			want.Created = got.Version
+		}
+		if !step.delete {
+			want.Value, want.Flags = []byte("v"), 7
+		}
+		if !reflect.DeepEqual(got, want.seal()) {
+			t.Errorf("%s: got %+v, want %+v", step.name, got, want)
+		}
+		last = *got
+	}
+}
+
+func TestConditionalWrite(t *testing.T) {
+	t.Parallel()
+	version := versionAt(start)
+	for _, tt := range []struct {
+		key       string
+		condition Version
+		have      Version // the write succeeds if this is the condition
+	}{
+		{"present", version, version},
+		{"present", version - 1, version},
+		{"present", version + 1, version},
+		{"present", 0, version},
+		{"deleted", 0, 0},
+		{"deleted", version, 0},
+		{"missing", 0, 0},
+		{"missing", version, 0},
+	} {
+		for _, deletes := range []bool{false, true} {
+			s := newStore("a")
+			s.Load(valueAt(start, "present", "1"), tombstoneAt(start, "deleted"))
+			_, err := s.Write(start, Write{Key: tt.key, If: &tt.condition, Delete: deletes})
+
+			var want error
+			if tt.have != tt.condition {
+				refusal := &VersionError{Key: tt.key, Want: tt.condition, Have: tt.have}
+				if tt.have != 0 {
+					refusal.Writer = "other"
+				}
+				want = refusal
+			}
+			if !reflect.DeepEqual(err, want) {
+				t.Errorf("%+v, deletion %t: got %v, want %v", tt, deletes, err, want)
+			}
+		}
+	}
+}
+
+// A tombstone of Bury is only the opinion of another agent, so the owner's deletion replaces it.
+func TestWhichDeletionsWriteATombstone(t *testing.T) {
+	t.Parallel()
+	for key, want := range map[string]string{
+		"_present": "-_present",
+		"_buried":  "-_buried",
+		"_deleted": "",
+		"_missing": "",
+	} {
+		s := newStore("a")
+		s.Load(valueAt(start, "_present", "1"), valueAt(start, "_buried", "1"))
+		s.Load(tombstoneAt(start, "_deleted"))
+		s.Bury(start, "_buried")
+
+		entries, err := s.WriteReserved(start, Write{Key: key, Delete: true})
+		if err != nil || keysOf(entries) != want {
+			t.Errorf("%s: got %q, %v; want %q", key, keysOf(entries), err, want)
+		}
+	}
+}
+
+// No agent could decode a version above maxVersion.
+func TestNoWriteAfterTheLastVersion(t *testing.T) {
+	t.Parallel()
+	for left, want := range map[Version]error{0: errClock, 4000: errClock, 5000: nil} {
+		s := newStore("a")
+		s.Load(&Entry{Key: "k", Version: maxVersion - left, Writer: "other"})
+		if _, err := s.Write(start, Write{Key: "k"}); !errors.Is(err, want) {
+			t.Errorf("with %d versions left: got %v, want %v", left, err, want)
+		}
+	}
+}
+
+func TestLoadKeepsTheNewestVersionSilently(t *testing.T) {
+	t.Parallel()
+	s := newStore("a")
+	s.Load(valueAt(start, "k", "old"), valueAt(start.Add(time.Hour), "k", "new"))
+	s.Load(valueAt(start.Add(time.Minute), "k", "between"))
+
+	if got := valuesOf(s.History("k")); got != "new" || s.Changes() != 0 {
+		t.Errorf("got the values %q and %d changes, want only the newest value", got, s.Changes())
+	}
+}
+
+func TestEach(t *testing.T) {
+	t.Parallel()
+	s := newStore("a")
+	for _, key := range []string{"c", "b/3", "b/1", "b/", "a"} {
+		put(t, s, start, key, "")
+	}
+	s.Load(tombstoneAt(start, "b/2"))
+
+	for _, tt := range []struct{ prefix, after, stopAt, want string }{
+		{want: "a b/ b/1 -b/2 b/3 c"},
+		{prefix: "b/", want: "b/ b/1 -b/2 b/3"},
+		{prefix: "b/", after: "a", want: "b/ b/1 -b/2 b/3"},
+		{prefix: "b/", after: "b/1", want: "-b/2 b/3"},
+		{prefix: "b/", after: "b/3"},
+		{prefix: "b/", stopAt: "b/1", want: "b/ b/1"},
+	} {
+		var got []*Entry
+		s.Each(tt.prefix, tt.after, func(e *Entry) bool {
+			got = append(got, e)
+			return e.Key != tt.stopAt
+		})
+		if keysOf(got) != tt.want {
+			t.Errorf("%+v: got %q", tt, keysOf(got))
+		}
+	}
+}
+
+func TestStatsCountEachBudgetApart(t *testing.T) {
+	t.Parallel()
+	s := newStore("a")
+	put(t, s, start, "kept", "old")
+	put(t, s, start, "gone", "1")
+	remove(t, s, start, "gone")
+	putReserved(t, s, start, "_own", "12")
+	putReserved(t, s, start, "_site/us", "123")
+	concurrent := valueAt(start.Add(time.Second), "kept", "value")
+	s.Merge(start, concurrent)
+
+	want := Stats{
+		Entries:        1,
+		Tombstones:     1,
+		Size:           2*160 + len("kept"+"value"+"gone"),
+		Limit:          1 << 20,
+		TombstonesSize: 160 + len("gone"),
+		ReservedSize:   160 + len("_own"+"12"),
+		CopiesSize:     160 + len("_site/us"+"123"),
+		Digest:         s.Digest(),
+		Newest:         concurrent.Version,
+		Conflicts:      1,
+	}
+	if got := s.Stats(); got != want {
+		t.Errorf("got %+v, want %+v", got, want)
 	}
 }

@@ -3,6 +3,7 @@ package kv
 import (
 	"bytes"
 	"encoding/binary"
+	"errors"
 	"strings"
 	"testing"
 	"time"
@@ -111,5 +112,80 @@ func TestTailIsAnAnnouncement(t *testing.T) {
 	err := reader.Fetch([]*Entry{e}, ask(start, writer), func(whole []*Entry) bool { return len(reader.Merge(start, whole...).New) > 0 })
 	if err != nil || from != "a" || reader.Digest() != writer.Digest() {
 		t.Errorf("fetched from %q: %v; the store has %.40q", from, err, reader.Get(tailKey).Value)
+	}
+}
+
+func TestWhichStartIsLeftOut(t *testing.T) {
+	t.Parallel()
+	value := []byte(oldStart)
+	for stable, want := range map[int]bool{0: false, 15: false, 16: true, len(value): true, len(value) + 1: false} {
+		s := newStore("a")
+		putTail(t, s, 0, oldStart, "")
+		entries, err := s.WriteReserved(start.Add(time.Minute), Write{Key: tailKey, Value: value, Stable: stable})
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		e, _ := received(t, entries[0].AppendMessage(nil, "a", 1300))
+		if e.Partial() != want {
+			t.Errorf("%d stable bytes: only the tail is sent: %t", stable, e.Partial())
+		}
+	}
+}
+
+// The start has spread once a tail was sent, however soon the next change follows.
+func TestTailFollowsATailAtOnce(t *testing.T) {
+	t.Parallel()
+	s := newStore("a")
+	putTail(t, s, 0, oldStart, "1")
+	putTail(t, s, time.Minute, oldStart, "2")
+	if e, _ := received(t, putTail(t, s, time.Minute, oldStart, "3").AppendMessage(nil, "a", 1300)); !e.Partial() {
+		t.Error("the whole value is sent")
+	}
+}
+
+func TestWholeMessageOnlyIfItFits(t *testing.T) {
+	t.Parallel()
+	s := newStore("a")
+	putTail(t, s, 0, oldStart, "1")
+	e := putTail(t, s, time.Minute, oldStart, "2")
+	for limit, wantTail := range map[int]bool{1300: false, e.size(): true} {
+		got, _ := received(t, e.Whole(limit).AppendMessage(nil, "a", limit))
+		if got.Partial() != wantTail || len(got.Value) == 0 {
+			t.Errorf("limit %d: got %+v", limit, got)
+		}
+	}
+}
+
+func TestTailIsFetchedIfThePresentValueIsShorter(t *testing.T) {
+	t.Parallel()
+	writer, s := newStore("a"), newStore("b")
+	s.Merge(start, putTail(t, writer, 0, "short", ""))
+	putTail(t, writer, time.Minute, oldStart, "1")
+	e, _ := received(t, putTail(t, writer, 2*time.Minute, oldStart, "2").AppendMessage(nil, "a", 1300))
+
+	if m := s.Merge(start, e); len(m.New) > 0 || len(m.Incomplete) != 1 {
+		t.Errorf("got %+v", m)
+	}
+}
+
+func TestInvalidTailsAreRejected(t *testing.T) {
+	t.Parallel()
+	omitting := func(n uint64) string { return string(binary.AppendUvarint(nil, n)) }
+	for name, tt := range map[string]struct {
+		entry Entry // Writer is the length of the start, and the tail
+		want  error
+	}{
+		"the longest start": {Entry{Writer: omitting(MaxValue - maxWriter)}, nil},
+		"a longer start":    {Entry{Writer: omitting(MaxValue - maxWriter + 1)}, ErrDamaged},
+		"no length":         {Entry{}, ErrDamaged},
+		"a tombstone":       {Entry{Writer: omitting(20), Deleted: true}, ErrDamaged},
+	} {
+		tt.entry.Key, tt.entry.Version = tailKey, 5
+		message := tt.entry.AppendMessage(nil, "a", 1)
+		message[0] |= flagTail
+		if _, _, err := DecodeMessage(message); !errors.Is(err, tt.want) {
+			t.Errorf("%s: got %v, want %v", name, err, tt.want)
+		}
 	}
 }
