@@ -332,7 +332,7 @@ func TestResultOfAComparison(t *testing.T) {
 	other.Load(valueAt(start.Add(time.Hour), "k", "won"), valueAt(start, "large", largeValue))
 
 	c := compare(t, start, s, other)
-	if keysOf(c.New) != "k large" && keysOf(c.New) != "large k" || valuesOf(c.Lost) != "lost" || c.OwnFuture {
+	if keysOf(c.New) != "k large" || valuesOf(c.Lost) != "lost" || c.OwnFuture {
 		t.Errorf("new %q, lost %q, own future: %t", keysOf(c.New), valuesOf(c.Lost), c.OwnFuture)
 	}
 
@@ -429,13 +429,24 @@ func TestFullStoreFetchesOnlyWhatMayFit(t *testing.T) {
 		put(t, other, start, fmt.Sprint("large", i), largeValue)
 	}
 
-	// With the first limit, each answer covers one bucket. With the second, one covers all.
-	for _, limit := range []int{1, 2 * inlineSize} {
-		var kinds []byte
-		c, err := s.Compare(start, AllEntries, askIn(AllEntries, other, limit, &kinds))
-		if err != nil || c.Rejected == 0 || bytes.Count(kinds, []byte{askValues}) > 1 || limit == 1 && c.Rejected > 2 {
-			t.Errorf("limit %d: %d entries were rejected, %v; the questions were %v", limit, c.Rejected, err, kinds)
-		}
+	var kinds []byte
+	c, err := s.Compare(start, AllEntries, askIn(AllEntries, other, 1, &kinds))
+	if err != nil || c.Rejected == 0 || c.Rejected > 2 || bytes.Count(kinds, []byte{askValues}) > 1 {
+		t.Errorf("%d entries were rejected, %v; the questions were %v", c.Rejected, err, kinds)
+	}
+}
+
+func TestFetchEndsWithTheFirstValueThatDoesNotFit(t *testing.T) {
+	t.Parallel()
+	s, other := New(Config{Writer: "a", Limit: 100, TombstoneTTL: ttl}), newStore("b")
+	for i := range 5 {
+		put(t, other, start, fmt.Sprint(i), largeValue)
+	}
+
+	// One answer has all announcements, but only one value.
+	c, err := s.Compare(start, AllEntries, askIn(AllEntries, other, 1000, new([]byte)))
+	if err != nil || c.Rejected != 1 {
+		t.Errorf("%d entries were rejected, %v", c.Rejected, err)
 	}
 }
 
@@ -568,5 +579,59 @@ func TestStoreHasTheEntryOfABoundMessage(t *testing.T) {
 	announced, _ := received(t, put(t, s, start, "k", "v").AppendBound(nil, ID{Name: "id"}, "b", 1000))
 	if !s.Has(announced) {
 		t.Error("the store would fetch its own entry")
+	}
+}
+
+// Agents of earlier versions know these numbers.
+func TestNumbersOfQuestionsAndPhases(t *testing.T) {
+	t.Parallel()
+	questions := fmt.Sprint(askDigest, askBuckets, askEntries, askValues, askChanges)
+	phases := fmt.Sprint(Starting, Settled, InConflict)
+	if questions != "1 2 3 4 5" || phases != "0 1 2" {
+		t.Errorf("got the questions %s and the phases %s", questions, phases)
+	}
+}
+
+func TestAnswerLeavesOutWhatTheOtherAgentHas(t *testing.T) {
+	t.Parallel()
+	s, other := newStore("a"), newStore("b")
+	s.Merge(start, put(t, other, start, "k", "known value"))
+	put(t, other, start, keyInBucketOf("k"), "")
+
+	_, err := s.Compare(start, AllEntries, func(question []byte) ([]byte, error) {
+		answer, err := ask(start, other)(question)
+		if bytes.Contains(answer, []byte("known value")) {
+			t.Errorf("got the answer %q", answer)
+		}
+		return answer, err
+	})
+	if err != nil || s.Digest() != other.Digest() {
+		t.Errorf("the stores differ: %v", err)
+	}
+}
+
+// Only an entry that Merge rejects may be passed to it without its value.
+func TestLargeValueWithTheLastAcceptedVersionIsFetched(t *testing.T) {
+	t.Parallel()
+	s, other := newStore("a"), newStore("b")
+	other.Load(valueAt(start.Add(maxAhead), "k", largeValue))
+
+	compare(t, start, s, other)
+	if content(s) != content(other) {
+		t.Errorf("got %.20q", content(s))
+	}
+}
+
+// The scope was checked for the announced key, so the value must not be that of another key.
+func TestFetchRejectsAnotherKeyWithTheAnnouncedHash(t *testing.T) {
+	t.Parallel()
+	private := valueAt(start, "k", "").seal()
+	announced := *private
+	announced.Key = ServicePrefix + "b/web"
+
+	answer := func([]byte) ([]byte, error) { return appendBytes(nil, private.Append(nil)), nil }
+	err := newStore("a").Fetch([]*Entry{&announced}, answer, func([]*Entry) bool { return true })
+	if !errors.Is(err, ErrDamaged) {
+		t.Errorf("got %v, want %v", err, ErrDamaged)
 	}
 }

@@ -151,7 +151,7 @@ func TestWriteMayFillTheStoreExactly(t *testing.T) {
 // Otherwise an operator could not shrink a store that other agents have filled.
 func TestStoreAboveItsLimitAcceptsWritesThatNeedNoRoom(t *testing.T) {
 	t.Parallel()
-	s := New(Config{Writer: "a", Limit: 100, TombstoneTTL: ttl})
+	s := New(Config{Writer: "a", Limit: 10, TombstoneTTL: ttl})
 	s.Load(valueAt(start, "k", "old"), tombstoneAt(start.Add(-ttl), "gone"))
 
 	put(t, s, start, "k", "new")

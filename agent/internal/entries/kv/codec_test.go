@@ -2,6 +2,7 @@ package kv
 
 import (
 	"bytes"
+	"encoding/binary"
 	"errors"
 	"reflect"
 	"strings"
@@ -47,6 +48,10 @@ func TestInvalidEntriesAreRejected(t *testing.T) {
 		}
 		if _, _, err := DecodeMessage(e.Append(nil)); !errors.Is(err, ErrDamaged) {
 			t.Errorf("%s, in a message: got %v", name, err)
+		}
+		_, _, err := DecodeMessage(e.AppendMessage(nil, "b", 1))
+		if len(e.Value) <= MaxValue && !errors.Is(err, ErrDamaged) {
+			t.Errorf("%s, in an announcement: got %v", name, err)
 		}
 	}
 }
@@ -145,5 +150,13 @@ func TestFlagsOfAnnouncementsDoNotAffectWholeEntries(t *testing.T) {
 		if _, err := Decode(encoded); !errors.Is(err, ErrDamaged) {
 			t.Errorf("flag %d with a long writer: got %v", flag, err)
 		}
+	}
+}
+
+func TestLengthAboveTheLimitIsNoEmptyValue(t *testing.T) {
+	t.Parallel()
+	encoded := binary.AppendUvarint(sample().appendHead(nil, 0), MaxValue+1)
+	if e, err := Decode(encoded); !errors.Is(err, ErrDamaged) {
+		t.Errorf("got %+v, %v", e, err)
 	}
 }

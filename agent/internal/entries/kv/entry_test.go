@@ -57,8 +57,13 @@ func TestEachDifferenceChangesTheDigest(t *testing.T) {
 func TestLargestEntryIsAccepted(t *testing.T) {
 	t.Parallel()
 	key, value := strings.Repeat("k", 512), strings.Repeat("v", 512<<10)
-	e := put(t, newStore(strings.Repeat("w", 512)), start, key, value)
-	checkSurvives(t, e)
+	writer, other := newStore(strings.Repeat("w", 512)), newStore("b")
+	checkSurvives(t, put(t, writer, start, key, value))
+
+	compare(t, start, other, writer)
+	if other.Digest() != writer.Digest() {
+		t.Error("the entry does not reach another agent")
+	}
 }
 
 func TestBuried(t *testing.T) {

@@ -100,3 +100,11 @@ func TestIndexRisesIfTheStoreIsReplacedByAnOlderOne(t *testing.T) {
 		t.Errorf("from %d and %d to %d and %d", index, content, got, i.Content())
 	}
 }
+
+// To clients, the index 0 means "do not wait". Lua prints at most 14 digits.
+func TestShortVersionHasOneToFourteenDigits(t *testing.T) {
+	t.Parallel()
+	if first, last := Version(1).Short(), maxVersion.Short(); first != 1 || last >= 1e14 {
+		t.Errorf("got the range from %d to %d", first, last)
+	}
+}

@@ -43,13 +43,14 @@ func TestWhichEntriesUnderTheOwnNameWait(t *testing.T) {
 		interval    time.Duration
 		want        int // of 6
 	}{
-		"its own service":          {key: service, writer: "a", want: 1 + 3},
-		"just within the period":   {key: service, writer: "a", interval: 3 * time.Second, want: 1 + 3 + 1},
-		"one in each period":       {key: service, writer: "a", interval: 10 * time.Second, want: 6},
-		"the clock goes back":      {key: service, writer: "a", interval: -10 * time.Second, want: 6},
-		"burials":                  {key: service, writer: "a", buried: true, want: 6},
-		"another writer's service": {key: service, writer: "b", want: 6},
-		"a key of a user":          {key: "k", writer: "a", want: 6},
+		"its own service":           {key: service, writer: "a", want: 1 + 3},
+		"just within the period":    {key: service, writer: "a", interval: 2400 * time.Millisecond, want: 1 + 3},
+		"the last after the period": {key: service, writer: "a", interval: 2500 * time.Millisecond, want: 1 + 3 + 1},
+		"one in each period":        {key: service, writer: "a", interval: 10 * time.Second, want: 6},
+		"the clock goes back":       {key: service, writer: "a", interval: -10 * time.Second, want: 6},
+		"burials":                   {key: service, writer: "a", buried: true, want: 6},
+		"another writer's service":  {key: service, writer: "b", want: 6},
+		"a key of a user":           {key: "k", writer: "a", want: 6},
 	} {
 		s, taken := newStore("a"), 0
 		for i := range 6 {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"errors"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -117,7 +118,7 @@ func TestTailIsAnAnnouncement(t *testing.T) {
 
 func TestWhichStartIsLeftOut(t *testing.T) {
 	t.Parallel()
-	value := []byte(oldStart)
+	value := slices.Clip([]byte(oldStart))
 	for stable, want := range map[int]bool{0: false, 15: false, 16: true, len(value): true, len(value) + 1: false} {
 		s := newStore("a")
 		putTail(t, s, 0, oldStart, "")
@@ -187,5 +188,40 @@ func TestInvalidTailsAreRejected(t *testing.T) {
 		if _, _, err := DecodeMessage(message); !errors.Is(err, tt.want) {
 			t.Errorf("%s: got %v, want %v", name, err, tt.want)
 		}
+	}
+}
+
+func TestTailCompletesAValueThatIsOnlyTheStart(t *testing.T) {
+	t.Parallel()
+	writer, s := newStore("a"), newStore("b")
+	s.Merge(start, putTail(t, writer, 0, oldStart, ""))
+	e, _ := received(t, putTail(t, writer, time.Minute, oldStart, "1").AppendMessage(nil, "a", 1300))
+
+	if m := s.Merge(start, e); !e.Partial() || s.Digest() != writer.Digest() {
+		t.Errorf("got %+v", m)
+	}
+}
+
+// Only the hash shows that the start is the right one.
+func TestTailWithoutAHashIsNotStored(t *testing.T) {
+	t.Parallel()
+	s := newStore("b")
+	s.Load(valueAt(start, tailKey, "old"))
+	e, _ := received(t, valueAt(start.Add(time.Minute), tailKey, "new").appendTail(nil))
+
+	if m := s.Merge(start, e); len(m.New) > 0 {
+		t.Errorf("stored %+v", m.New[0])
+	}
+}
+
+func TestPeerOfThisReleaseDoesNotStopTails(t *testing.T) {
+	t.Parallel()
+	s := newStore("a")
+	putTail(t, s, 0, oldStart, "1")
+	meet(t, start, s, newStore("b"))
+
+	e, _ := received(t, putTail(t, s, time.Minute, oldStart, "2").AppendMessage(nil, "a", 1300))
+	if !e.Partial() {
+		t.Error("the whole value is sent")
 	}
 }

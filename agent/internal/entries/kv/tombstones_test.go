@@ -208,3 +208,12 @@ func TestBury(t *testing.T) {
 	a.Merge(start, putReserved(t, owner, start, web.Key, "new"))
 	wantContent(t, "_service/other/web= _service/owner/web=new ", a)
 }
+
+// Two writers can choose the same version.
+func TestTombstonesWithOneVersionAreAllForgotten(t *testing.T) {
+	t.Parallel()
+	s := newStore("a")
+	s.Load(tombstoneAt(start, "a"), tombstoneAt(start, "b"))
+	needRoom(s, start.Add(ttl))
+	wantKeys(t, s, "")
+}
