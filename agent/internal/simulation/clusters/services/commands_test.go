@@ -212,38 +212,48 @@ func testCommands(t *testing.T, m mix) {
 	}
 
 	for name, commands := range procedures {
-		powersOff := name == "reboot" || name == "force-leave"
-		if powersOff && m.needsOtherSlowHosts() {
-			t.Run(fmt.Sprint(name, " ", m), func(t *testing.T) {
+		t.Run(fmt.Sprint(name, " ", m), func(t *testing.T) {
+			t.Parallel()
+			var knownFault bool
+			simulateDatabases(t, configure, []service.Status{healthyDB, healthyDB, healthyDB}, func(d *databases) {
+				knownFault = d.tryCommands(m, commands)
+			})
+			if knownFault {
 				t.Attr("skip", "expected")
 				t.Skip("known fault: a critical instance whose host goes down may be a promoted standby")
-			})
-			continue
-		}
-
-		withDatabases(t, fmt.Sprint(name, " ", m), configure, []service.Status{healthyDB, healthyDB, healthyDB}, func(d *databases) {
-			register(d)
-			time.Sleep(2 * checkBound)
-			d.set(hangingDB, m.hostsWith(slow)...)
-			d.set(service.Critical, m.hostsWith(crashed)...)
-			before := d.serving()
-			if len(before) == 0 && len(m.hostsWith(crashed)) < len(m.hosts) {
-				d.T.Fatal("no host has traffic before the commands")
-			}
-
-			for n, command := range commands {
-				command(d)
-				time.Sleep(2 * checkBound)
-				after := d.serving()
-				for _, host := range before {
-					if !slices.Contains(after, host) && !m.mayLose(host, after) {
-						d.T.Fatalf("command %d moves the traffic from the hosts %v to %v", n+1, before, after)
-					}
-				}
-				before = after
 			}
 		})
 	}
+}
+
+// tryCommands fails the test if a command takes the traffic from a host that must keep it. It only
+// reports the known fault: while the named host has no power, the slow hosts lose their traffic.
+func (d *databases) tryCommands(m mix, commands []func(*databases)) (knownFault bool) {
+	register(d)
+	time.Sleep(2 * checkBound)
+	d.set(hangingDB, m.hostsWith(slow)...)
+	d.set(service.Critical, m.hostsWith(crashed)...)
+	before := d.serving()
+	if len(before) == 0 && len(m.hostsWith(crashed)) < len(m.hosts) {
+		d.T.Fatal("no host has traffic before the commands")
+	}
+
+	for n, command := range commands {
+		command(d)
+		time.Sleep(2 * checkBound)
+		after := d.serving()
+		for _, host := range before {
+			switch {
+			case slices.Contains(after, host), m.mayLose(host, after):
+			case d.off.Load() && m.needsOtherSlowHosts():
+				knownFault = true
+			default:
+				d.T.Fatalf("command %d moves the traffic from the hosts %v to %v", n+1, before, after)
+			}
+		}
+		before = after
+	}
+	return knownFault
 }
 
 // In these mixes, the service depends on instances that time out. TestCommandsInAllMixes has the others.

@@ -45,34 +45,39 @@ const (
 func withDatabases(t *testing.T, name string, change func(*agent.Config), results []service.Status, test func(*databases)) {
 	t.Run(name, func(t *testing.T) {
 		t.Parallel()
-		clustertest.Simulate(t, func(t *testing.T) {
-			d, dir := &databases{}, t.TempDir()
-			db, err := definition.ServiceFromObject(map[string]any{"name": "db", "port": 80, "check": map[string]any{"http": "/", "interval": "2s"}}, true)
-			if err != nil {
-				t.Fatal(err)
-			}
-			for i, result := range results {
-				d.results[i+1].Store(result)
-			}
-			network := simnet.New(simnet.Options{Seed: 1, Delay: time.Millisecond})
-			network.Drop(func(from, to netip.AddrPort) bool {
-				return d.off.Load() && (from == inmemory.Addr(1) || to == inmemory.Addr(1))
-			})
-			d.Cluster = &clustertest.Cluster{Cluster: inmemory.New(t, network, func(addr netip.AddrPort, cfg agent.Config) *clustertest.Agent {
-				n := int(addr.Addr().As4()[3])
-				cfg.DataDir, cfg.EnableCompression = filepath.Join(dir, cfg.NodeName), false
-				if d.results[n].Load() != nil && cfg.NodeName == inmemory.Name(n) {
-					cfg.Services = []definition.Service{db}
-				}
-				if change != nil {
-					change(&cfg)
-				}
-				return clustertest.StartAgent(t, network, addr, cfg, d.host(n))
-			})}
-			defer d.End()
-			d.Form(4, nil)
-			test(d)
+		simulateDatabases(t, change, results, test)
+	})
+}
+
+// simulateDatabases is withDatabases without a subtest. It returns when the test has ended.
+func simulateDatabases(t *testing.T, change func(*agent.Config), results []service.Status, test func(*databases)) {
+	clustertest.Simulate(t, func(t *testing.T) {
+		d, dir := &databases{}, t.TempDir()
+		db, err := definition.ServiceFromObject(map[string]any{"name": "db", "port": 80, "check": map[string]any{"http": "/", "interval": "2s"}}, true)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for i, result := range results {
+			d.results[i+1].Store(result)
+		}
+		network := simnet.New(simnet.Options{Seed: 1, Delay: time.Millisecond})
+		network.Drop(func(from, to netip.AddrPort) bool {
+			return d.off.Load() && (from == inmemory.Addr(1) || to == inmemory.Addr(1))
 		})
+		d.Cluster = &clustertest.Cluster{Cluster: inmemory.New(t, network, func(addr netip.AddrPort, cfg agent.Config) *clustertest.Agent {
+			n := int(addr.Addr().As4()[3])
+			cfg.DataDir, cfg.EnableCompression = filepath.Join(dir, cfg.NodeName), false
+			if d.results[n].Load() != nil && cfg.NodeName == inmemory.Name(n) {
+				cfg.Services = []definition.Service{db}
+			}
+			if change != nil {
+				change(&cfg)
+			}
+			return clustertest.StartAgent(t, network, addr, cfg, d.host(n))
+		})}
+		defer d.End()
+		d.Form(4, nil)
+		test(d)
 	})
 }
 
