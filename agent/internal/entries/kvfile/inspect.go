@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"sync"
 
 	"go.etcd.io/bbolt"
 	berrors "go.etcd.io/bbolt/errors"
@@ -66,11 +67,14 @@ func inspect(path string, store *kv.Store) (origin []byte, err error) {
 	return origin, damage
 }
 
-// keepHandle is os.OpenFile, and also stores the file.
+// keepHandle is os.OpenFile, and also stores the first file, which is the database. bbolt later
+// opens copies of the database with the same function.
 func keepHandle(handle **os.File) func(string, int, os.FileMode) (*os.File, error) {
-	return func(path string, flag int, mode os.FileMode) (file *os.File, err error) {
-		*handle, err = os.OpenFile(path, flag, mode)
-		return *handle, err
+	var first sync.Once
+	return func(path string, flag int, mode os.FileMode) (*os.File, error) {
+		file, err := os.OpenFile(path, flag, mode)
+		first.Do(func() { *handle = file })
+		return file, err
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -59,6 +60,42 @@ func (o opened) flush(t *testing.T) {
 	t.Helper()
 	if err := o.Flush(t.Context()); err != nil {
 		t.Fatalf("flush: %v", err)
+	}
+}
+
+// manual is a file without Run, so it saves only when the test calls Save.
+func manual(t *testing.T, path string, origin *string) opened {
+	t.Helper()
+	store := kv.New(kv.Config{Writer: "a", Limit: 8 << 20, TombstoneTTL: time.Hour})
+	cfg := Config{Path: path, Store: store, Log: hclog.NewNullLogger()}
+	cfg.Origin = func() []byte { return []byte(*origin) }
+	f, err := Open(cfg)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	ended, cancel := context.WithCancel(t.Context())
+	cancel()
+	stop := sync.OnceFunc(func() { f.Run(ended) })
+	t.Cleanup(stop)
+	return opened{File: f, store: store, stop: stop}
+}
+
+// afterKill returns what the next run would load if the agent were killed now.
+func (o opened) afterKill(t *testing.T) opened {
+	t.Helper()
+	path := filepath.Join(t.TempDir(), "kv.db")
+	if err := os.WriteFile(path, read(t, o.cfg.Path), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return manual(t, path, new(""))
+}
+
+func (o opened) wantSaved(t *testing.T, entries int, origin string) {
+	t.Helper()
+	next := o.afterKill(t)
+	if got := next.store.Stats().Entries; got != entries || string(next.Origin()) != origin {
+		t.Errorf("the file has %d entries and the origin %q, want %d and %q", got, next.Origin(), entries, origin)
 	}
 }
 
