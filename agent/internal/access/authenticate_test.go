@@ -1,6 +1,7 @@
 package access
 
 import (
+	"crypto/sha256"
 	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
@@ -10,6 +11,7 @@ import (
 	"runtime"
 	"strings"
 	"testing"
+	"time"
 )
 
 func TestTokens(t *testing.T) {
@@ -135,6 +137,129 @@ func TestAdmins(t *testing.T) {
 		}
 		if strings.Join(got, " ") != tc.want || c.Name != "user:u" || g.Caller(Client{Peer: &Peer{}}).Level != None {
 			t.Errorf("%+v: %+v may %v", tc, c, got)
+		}
+	}
+}
+
+// newGuard returns a Guard, or ends the test.
+func newGuard(t *testing.T, cfg Config) *Guard {
+	t.Helper()
+	g, err := New(cfg)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return g
+}
+
+func TestLocalTokenWorksOnlyOnThisHost(t *testing.T) {
+	t.Parallel()
+	for name, cfg := range map[string]Config{
+		"alone":         {LocalToken: "local"},
+		"with rpc_auth": {LocalToken: "local", Secret: "auth"},
+		"with open RPC": {LocalToken: "local", OpenRPC: true},
+	} {
+		g := newGuard(t, cfg)
+		for _, tt := range []struct {
+			client Client
+			want   Level
+		}{
+			{Client{Token: "local", Local: true}, Operate},
+			{Client{Token: "local", Local: true, RPC: true}, Operate},
+			{Client{Token: "local"}, None},
+			{Client{Token: "local", RPC: true}, None},
+			{Client{Token: "loca", Local: true}, None},
+			{Client{Local: true}, None},
+		} {
+			if got := g.Caller(tt.client).Level; got != tt.want {
+				t.Errorf("%s: %+v has the level %v, want %v", name, tt.client, got, tt.want)
+			}
+		}
+	}
+}
+
+func TestOpenRPCAdmitsOnlyRPCClientsWithoutAToken(t *testing.T) {
+	t.Parallel()
+	for _, tt := range []struct {
+		open   bool
+		client Client
+		want   Level
+	}{
+		{true, Client{RPC: true}, Operate},
+		{true, Client{RPC: true, Local: true}, Operate},
+		{true, Client{RPC: true, Local: true, Token: "any"}, None},
+		{true, Client{}, None},
+		{true, Client{Local: true}, Read},
+		{false, Client{RPC: true}, None},
+		{false, Client{RPC: true, Local: true}, Read},
+	} {
+		g := newGuard(t, Config{OpenRPC: tt.open, Default: Read})
+		if got := g.Caller(tt.client).Level; got != tt.want {
+			t.Errorf("%+v: got %v", tt, got)
+		}
+	}
+}
+
+// A wrong token must not fall back to the rights of a local client, whichever setting has tokens.
+func TestWrongTokenHasNoLevel(t *testing.T) {
+	t.Parallel()
+	path, _ := tokensFile(t, Token{Name: "a", Level: Operate})
+	for name, cfg := range map[string]Config{
+		"tokens_file":    {TokensFile: path},
+		"rpc_auth":       {Secret: "auth"},
+		"cluster_tokens": {Cluster: store{}.tokens},
+	} {
+		cfg.Default = Operate
+		got := newGuard(t, cfg).Caller(Client{Token: "wrong", Local: true})
+		if got != (Caller{Name: Anonymous}) {
+			t.Errorf("%s: got %+v", name, got)
+		}
+	}
+}
+
+func TestHighestLevelOfASecretWins(t *testing.T) {
+	t.Parallel()
+	hash := sha256.Sum256([]byte("secret"))
+	reader := Token{Name: "reader", Level: Read, hash: hash}
+	writer := Token{Name: "writer", Level: Write, hash: hash}
+	expired := Token{Name: "expired", Level: Operate, hash: hash, Expires: time.Unix(1, 0)}
+
+	for _, file := range [][]Token{{reader, writer, expired}, {expired, writer, reader}} {
+		p := policy{Config{TokensFile: "tokens"}, file}
+		if got := p.caller(Client{Token: "secret"}); got != (Caller{Name: "writer", Level: Write}) {
+			t.Errorf("with %s first: got %+v", file[0].Name, got)
+		}
+	}
+}
+
+func TestCertificateGetsItsHighestLevel(t *testing.T) {
+	t.Parallel()
+	names := map[string]Level{"n": None, "r": Read, "w": Write, "o": Operate}
+	g := newGuard(t, Config{Default: Operate, Names: names})
+	for _, tt := range []struct {
+		names []string
+		want  Caller
+	}{
+		{[]string{"n", "r", "w"}, Caller{Name: "w", Level: Write}},
+		{[]string{"n"}, Caller{Name: "n"}}, // a listed name replaces the default, even by none
+		{[]string{"unlisted"}, Caller{Name: Anonymous, Level: Operate}},
+	} {
+		state := &tls.ConnectionState{VerifiedChains: [][]*x509.Certificate{{{DNSNames: tt.names}}}}
+		for range 100 { // the agent reads the names in a random order
+			if got := g.Caller(Client{TLS: state, Local: true}); got != tt.want {
+				t.Fatalf("%q: got %+v, want %+v", tt.names, got, tt.want)
+			}
+		}
+	}
+}
+
+func TestUnknownLocalUserIsUnprivileged(t *testing.T) {
+	t.Parallel()
+	notFound := func(net.Conn) (string, bool) { return "", false }
+	g := newGuard(t, Config{Default: Operate, Admins: notFound})
+	want := Caller{Name: Anonymous, Level: Write, Unprivileged: true}
+	for name, peer := range map[string]*Peer{"no connection": nil, "a failed lookup": {}} {
+		if got := g.Caller(Client{Local: true, Peer: peer}); got != want {
+			t.Errorf("%s: got %+v, want %+v", name, got, want)
 		}
 	}
 }

@@ -38,7 +38,12 @@ func TestLimitsInTheFile(t *testing.T) {
 // A limit of a later release, or a damaged one, must not be ignored or lost.
 func TestUnknownLimits(t *testing.T) {
 	t.Parallel()
-	for _, limits := range []string{"level=write&node=a", "level=write&expires=soon", "level=write&service=", "service=a", "level=root", "level=write&%"} {
+	for _, limits := range []string{
+		"level=write&node=a", "level=write&expires=soon", "level=write&service=", "service=a",
+		"level=root", "level=write&%", "level=write&level=read", "level=write&key=a&node=a",
+		"level=write&expires=0001-01-01T00:00:00Z",
+		"level=write&expires=2100-01-01T00:00:00Z&expires=2000-01-01T00:00:00Z",
+	} {
 		path, line := filepath.Join(t.TempDir(), "tokens"), "ci?"+limits+" none "+strings.Repeat("0", 64)+"\n"
 		if err := os.WriteFile(path, []byte(line), 0o600); err != nil {
 			t.Fatal(err)
@@ -76,4 +81,45 @@ func TestExpiry(t *testing.T) {
 			}
 		}
 	})
+}
+
+// Earlier versions must still accept a token that has no limits.
+func TestTokenWithoutLimitsIsStoredWithItsLevel(t *testing.T) {
+	t.Parallel()
+	label, level, err := Token{Name: "ci", Level: Write}.encode()
+	if label != "ci" || level != Write || err != nil {
+		t.Errorf("got %q, %v, %v", label, level, err)
+	}
+}
+
+func TestTokenWithOnlyAScopeNeverExpires(t *testing.T) {
+	t.Parallel()
+	scope := &Scope{Services: []string{"web", "db-*"}}
+	path, secrets := tokensFile(t, Token{Name: "ci", Level: Read, Scope: scope})
+	got := newGuard(t, Config{TokensFile: path}).Caller(Client{Token: secrets["ci"]})
+	if want := (Caller{Name: "ci", Level: Read, Scope: scope}); !reflect.DeepEqual(got, want) {
+		t.Errorf("got %+v, want %+v", got, want)
+	}
+}
+
+func TestLimitsCountOnlyInALineOfTheLevelNone(t *testing.T) {
+	t.Parallel()
+	if got := decode("ci?level=operate", Read); got.Level != Read {
+		t.Errorf("got %+v", got)
+	}
+}
+
+func TestLongestScopeCanBeRead(t *testing.T) {
+	t.Parallel()
+	key := strings.Repeat("k", 16<<10-len("ci?key=&level=read"))
+	longest := Token{Name: "ci", Level: Read, Scope: &Scope{ExactKeys: []string{key}}}
+	path, _ := tokensFile(t, longest)
+	if got, err := ReadFile(path); err != nil || !reflect.DeepEqual(got[0].Scope, longest.Scope) {
+		t.Errorf("the scope has changed: %v", err)
+	}
+
+	longest.Name = "ci2"
+	if _, err := AddToken(path, longest); err == nil {
+		t.Error("one more byte was accepted")
+	}
 }

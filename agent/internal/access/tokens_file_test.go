@@ -5,13 +5,38 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/gossip/gossip/agent/format"
 )
+
+// tokensFile creates a file with tokens. It returns the path, and the secrets by name.
+func tokensFile(t *testing.T, tokens ...Token) (path string, secrets map[string]string) {
+	t.Helper()
+	path = filepath.Join(t.TempDir(), "tokens")
+	secrets = map[string]string{}
+	for _, token := range tokens {
+		secret, err := AddToken(path, token)
+		if err != nil {
+			t.Fatal(err)
+		}
+		secrets[token.Name] = secret
+	}
+	return path, secrets
+}
+
+func writeFile(t *testing.T, path, text string) {
+	t.Helper()
+	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+}
 
 func TestFormat(t *testing.T) {
 	t.Parallel()
@@ -20,6 +45,7 @@ func TestFormat(t *testing.T) {
 		"a read " + hash: "", "# comment\n\n a operate " + hash + " ": "",
 		"a admin " + hash:                     `line 1: unknown level "admin": use none, read, write or operate`,
 		"\na read":                            "line 2: " + errFormat.Error(),
+		"a read " + hash + " b":               "line 1: " + errFormat.Error(),
 		"a read " + hash[2:]:                  "line 1: " + errFormat.Error(),
 		"a read " + hash + "00":               "line 1: " + errFormat.Error(),
 		"a read " + hash + "0":                "line 1: " + errFormat.Error(),
@@ -93,5 +119,100 @@ func TestConcurrentChangesOfTokens(t *testing.T) {
 	tokens, err := ReadFile(path)
 	if err != nil || len(tokens) != 8 || slices.ContainsFunc(tokens, func(t Token) bool { return t.Level != Read }) {
 		t.Errorf("got %v, %v", tokens, err)
+	}
+}
+
+func TestNamesOfTokens(t *testing.T) {
+	t.Parallel()
+	const allowed = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_.@"
+	for r := range rune(256) {
+		if err := checkName("a" + string(r)); (err == nil) != strings.ContainsRune(allowed, r) {
+			t.Errorf("%q: got %v", r, err)
+		}
+	}
+	if checkName("") == nil {
+		t.Error("an empty name was accepted")
+	}
+}
+
+// An earlier version may have added a token beside one with limits that has the same name.
+func TestRemoveDeletesAllTokensOfTheName(t *testing.T) {
+	t.Parallel()
+	path := filepath.Join(t.TempDir(), "tokens")
+	hash := " " + strings.Repeat("ab", 32) + "\n"
+	writeFile(t, path, "ci?level=write&key=a none"+hash+"other read"+hash+"ci read"+hash)
+	if err := Remove(path, "ci"); err != nil {
+		t.Fatal(err)
+	}
+	if got, err := ReadFile(path); err != nil || len(got) != 1 || got[0].Name != "other" {
+		t.Errorf("got %+v, %v", got, err)
+	}
+
+	if Remove(path, "ci") == nil {
+		t.Error("the removal of an unknown token has succeeded")
+	}
+}
+
+func TestTimeOfCreationIsStoredOnlyWithAnExpiry(t *testing.T) {
+	t.Parallel()
+	created := time.Unix(1e9, 0)
+	path, _ := tokensFile(t,
+		Token{Name: "expires", Created: created, Expires: created.Add(time.Hour)},
+		Token{Name: "stays", Created: created},
+	)
+	got, err := ReadFile(path)
+	if err != nil || !got[0].Created.Equal(created) || !got[1].Created.IsZero() {
+		t.Errorf("got %+v, %v", got, err)
+	}
+}
+
+func TestLockedFileIsNotChanged(t *testing.T) {
+	t.Parallel()
+	path, _ := tokensFile(t, Token{Name: "a", Level: Read})
+	synctest.Test(t, func(t *testing.T) {
+		unlock, err := lockFile(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := Add(path, "b", Read); err == nil || Remove(path, "a") == nil {
+			t.Error("a command has succeeded without the lock")
+		}
+
+		// A command waits for a lock that is released in time.
+		time.AfterFunc(time.Second, unlock)
+		if _, err := Add(path, "c", Read); err != nil {
+			t.Error(err)
+		}
+	})
+
+	tokens, err := ReadFile(path)
+	if err != nil || len(tokens) != 2 || tokens[0].Name != "a" || tokens[1].Name != "c" {
+		t.Errorf("got %+v, %v", tokens, err)
+	}
+}
+
+// The next command can be another user's, which could not open a lock file that stays.
+func TestChangeLeavesNoOtherFile(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	writeFile(t, filepath.Join(dir, ".tokens.123.tmp"), "of a command that was killed")
+	if _, err := Add(filepath.Join(dir, "tokens"), "a", Read); err != nil {
+		t.Fatal(err)
+	}
+
+	files, err := os.ReadDir(dir)
+	if runtime.GOOS == "windows" { // which cannot remove the lock file while it is open
+		files = slices.DeleteFunc(files, func(f os.DirEntry) bool { return f.Name() == "tokens.lock" })
+	}
+	if err != nil || len(files) != 1 {
+		t.Errorf("got %v, %v", files, err)
+	}
+}
+
+func TestMissingFolderOfTheFileIsAnError(t *testing.T) {
+	t.Parallel()
+	_, err := Add(filepath.Join(t.TempDir(), "missing", "tokens"), "a", Read)
+	if !errors.Is(err, os.ErrNotExist) {
+		t.Errorf("got %v", err)
 	}
 }
