@@ -74,6 +74,11 @@ func TestDecide(t *testing.T) {
 			apply: "b c", removed: "a", held: "b", reason: "1 of 2 removals held: at least 2 must stay"},
 		{name: "floor holds leaves as well", current: "a b", wanted: "b", left: "a", policy: guard.Policy{Min: 2},
 			apply: "a b", held: "a", reason: "1 of 1 removals held: at least 2 must stay"},
+		{name: "allowed to be empty, but one stays", current: "a b", wanted: "b", left: "a",
+			policy: guard.Policy{AllowEmpty: true, Min: 2},
+			apply:  "a b", held: "a", reason: "1 of 1 removals held: at least 2 must stay"},
+		{name: "held members count for the floor", current: "a b", left: "a", distrust: cut,
+			apply: "b", removed: "a", held: "b", reason: "1 of 2 removals held: the agent is unreachable"},
 		{name: "budget", current: "a b c d", wanted: "d", budget: 2,
 			apply: "c d", removed: "a b", held: "c", failed: 2,
 			reason: "1 of 3 removals held: as many as the removal limit allows were removed already in this window"},
@@ -186,6 +191,23 @@ func TestDecideProperties(t *testing.T) {
 		}
 		if (len(d.Held) > 0) != (d.Reason != "") || !slices.IsSorted(d.Apply) || !slices.IsSorted(d.Removed) {
 			t.Fatalf("seed %d: held without a reason, or unsorted: %+v -> %+v", seed, r, d)
+		}
+	}
+}
+
+func TestEachHeldRemovalHasItsRule(t *testing.T) {
+	t.Parallel()
+	for distrust, rule := range map[string]guard.Rule{"test": guard.RuleView, "": guard.RuleBudget} {
+		d := guard.Decide(guard.Request{
+			Known: true, Current: names("b a"), Left: set("a"), Distrust: distrust,
+			Policy: guard.Policy{Min: 2},
+		})
+		var got []string
+		for _, h := range d.Held {
+			got = append(got, h.Name, string(h.Rule))
+		}
+		if want := []string{"a", string(guard.RuleFloor), "b", string(rule)}; !slices.Equal(got, want) {
+			t.Errorf("got %q, want %q", got, want)
 		}
 	}
 }

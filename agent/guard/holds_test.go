@@ -55,3 +55,33 @@ func TestHolds(t *testing.T) {
 		}
 	}
 }
+
+// The floor holds "a" from the start. The table has the request at the end of the limit.
+func TestEndOfAHold(t *testing.T) {
+	t.Parallel()
+	start := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
+	for name, tt := range map[string]struct {
+		wanted, left   string
+		apply, removed string
+		failed         int
+	}{
+		"the member has failed":   {removed: "a", failed: 1},
+		"the member has left":     {left: "a", removed: "a"},
+		"the member has returned": {wanted: "a", apply: "a"},
+	} {
+		h := guard.Holds{Limit: time.Minute}
+		r := guard.Request{Known: true, Current: names("a a"), Budget: -1}
+		h.Decide(start, r)
+		if d := h.Decide(start.Add(time.Minute-1), r); len(d.Held) != 1 {
+			t.Fatalf("%s: before the limit, got %+v", name, d)
+		}
+
+		r.Wanted = names(tt.wanted)
+		r.Left = set(tt.left)
+		d := h.Decide(start.Add(time.Minute), r)
+		sameSets := slices.Equal(d.Apply, names(tt.apply)) && slices.Equal(d.Removed, names(tt.removed))
+		if !sameSets || len(d.Added) > 0 || d.Failed != tt.failed {
+			t.Errorf("%s: got %+v", name, d)
+		}
+	}
+}

@@ -40,3 +40,37 @@ func TestWindow(t *testing.T) {
 		t.Errorf("the zero window limits to %d", got)
 	}
 }
+
+func TestWindowBeginsWithARemoval(t *testing.T) {
+	t.Parallel()
+	start := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
+	first := start.Add(30 * time.Second)
+	w := guard.Window{Length: time.Minute, Ratio: 0.5}
+	w.Spend(start, 100, 0)
+	w.Spend(first, 10, 1)
+	w.Spend(first.Add(time.Second), 9, 8) // holds that expire can exceed the budget
+
+	if got, want := w.Spent(), (guard.Spent{Begin: first, Size: 10, Removed: 9}); got != want {
+		t.Errorf("got %+v, want %+v", got, want)
+	}
+	if got := w.Ends(); !got.Equal(first.Add(time.Minute)) {
+		t.Errorf("the window ends at %v", got)
+	}
+	if got := w.Budget(first.Add(time.Second), 1); got != 0 {
+		t.Errorf("got a budget of %d; a negative one would mean no limit", got)
+	}
+}
+
+// Three of ten members were removed, and the window allows five.
+func TestReturnedMembersRefundTheBudget(t *testing.T) {
+	t.Parallel()
+	now := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
+	for size, want := range map[int]int{5: 2, 7: 2, 8: 3, 10: 5, 20: 5} {
+		w := guard.Window{Length: time.Minute, Ratio: 0.5}
+		w.Spend(now, 10, 3)
+		w.Refund(size)
+		if got := w.Budget(now, size); got != want {
+			t.Errorf("with %d members: got a budget of %d, want %d", size, got, want)
+		}
+	}
+}

@@ -28,3 +28,28 @@ func TestSelector(t *testing.T) {
 		}
 	}
 }
+
+func TestSelectorFoldsOnlyCase(t *testing.T) {
+	t.Parallel()
+	i := service.Instance{Name: "web", Tags: []string{"v2"}}
+	for _, selector := range []service.Selector{
+		{Name: "web-2", FoldCase: true},
+		{Tags: []string{"v2", "v3"}, FoldCase: true},
+	} {
+		if selector.Matches(service.Node{}, i) {
+			t.Errorf("%+v matches", selector)
+		}
+	}
+}
+
+func TestAppendAddsMatchingInstancesOfTagsAndRegistrations(t *testing.T) {
+	t.Parallel()
+	n := service.Node{Name: "a", Tags: map[string]string{"svc:db": "5432", "svc:bad": "x"}}
+	registered := []service.Instance{{ID: "web-1", Name: "web"}}
+
+	list := service.Selector{Name: "db"}.Append(nil, n, registered)
+	list = service.Selector{Name: "web"}.Append(list, n, registered)
+	if len(list) != 2 || list[0].Instance.ID != "db" || list[1].Instance.ID != "web-1" {
+		t.Errorf("got %+v", list)
+	}
+}

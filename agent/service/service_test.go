@@ -37,6 +37,7 @@ func TestFromTags(t *testing.T) {
 		{name: "port 0", tags: map[string]string{"svc:a": "0"}, wantErr: []string{`port "0" is not a number from 1 to 65535`}},
 		{name: "port too large", tags: map[string]string{"svc:a": "65536"}, wantErr: []string{`port "65536"`}},
 		{name: "negative weight", tags: map[string]string{"svc:a": "1,w=-1"}, wantErr: []string{`weight "-1"`}},
+		{name: "priority too large", tags: map[string]string{"svc:a": "1,p=65536,w=1"}, wantErr: []string{`"65536"`}},
 		{name: "unknown setting", tags: map[string]string{"svc:a": "1,x=1"}, wantErr: []string{`unknown setting "x=1"`}},
 		{name: "drain with a value", tags: map[string]string{"svc:a": "1,drain=1"}, wantErr: []string{"drain takes no value"}},
 		{name: "no name", tags: map[string]string{"svc:": "1"}, wantErr: []string{"no name"}},
@@ -129,5 +130,58 @@ func TestEqual(t *testing.T) {
 		if !a.Equal(a) || a.Equal(b) {
 			t.Errorf("a difference in %s is not found", reflect.TypeFor[service.Instance]().Field(i).Name)
 		}
+	}
+}
+
+func TestWeightsAreComparedByValue(t *testing.T) {
+	t.Parallel()
+	with := func(warning uint16) service.Instance {
+		return service.Instance{Weights: &service.Weights{Passing: 1, Warning: warning}}
+	}
+	if !with(2).Equal(with(2)) || with(2).Equal(with(3)) || with(2).Equal(service.Instance{}) {
+		t.Error("only equal weights must be equal")
+	}
+}
+
+func TestOrderOfStatuses(t *testing.T) {
+	t.Parallel()
+	order := []service.Status{service.Passing, service.Warning, service.Critical, service.Maintenance}
+	for i, a := range order {
+		for j, b := range order {
+			if a.Worse(b) != (i > j) {
+				t.Errorf("%s is worse than %s: got %t", a, b, a.Worse(b))
+			}
+		}
+	}
+}
+
+func TestShareExceedsTheWeightOnlyIfThatIsAtItsLimit(t *testing.T) {
+	t.Parallel()
+	large := &service.Weights{Passing: 9000, Warning: 700}
+	for _, tt := range []struct {
+		instance service.Instance
+		want     uint32
+	}{
+		{service.Instance{Weight: 50, Weights: large}, 50},
+		{service.Instance{Weight: 65535}, 65535},
+		{service.Instance{Weight: 65535, Weights: large, Status: service.Passing}, 900_000},
+		{service.Instance{Weight: 65535, Weights: large, Status: service.Warning}, 70_000},
+		{service.Instance{Weight: 65535, Weights: &service.Weights{Passing: 1}}, 65535},
+	} {
+		if got := tt.instance.Share(); got != tt.want {
+			t.Errorf("%+v: got %d, want %d", tt.instance, got, tt.want)
+		}
+	}
+}
+
+func TestBadTagHidesNoRegisteredInstance(t *testing.T) {
+	t.Parallel()
+	registered := []service.Instance{{ID: "a", Name: "web"}, {ID: "b", Name: "db"}}
+	got, err := service.Instances(map[string]string{"svc:bad": "x"}, registered)
+	if err == nil || len(got) != 2 || got[0].Name != "db" {
+		t.Errorf("got %+v, %v; want both, sorted by service, and an error", got, err)
+	}
+	if registered[0].ID != "a" {
+		t.Error("the caller's list has changed")
 	}
 }

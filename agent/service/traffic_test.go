@@ -1,7 +1,9 @@
 package service_test
 
 import (
+	"cmp"
 	"math/rand/v2"
+	"slices"
 	"testing"
 
 	"github.com/gossip/gossip/agent/agenttest/situation"
@@ -65,6 +67,97 @@ func TestDampingKeepsHalf(t *testing.T) {
 		}
 		if surplus["a"] < 0 || surplus["b"] < 0 {
 			t.Fatalf("seed %d: fewer than half serve: %v", seed, surplus)
+		}
+	}
+}
+
+// Each step adds a cause that outranks all earlier ones.
+func TestLastStateThatAppliesCounts(t *testing.T) {
+	t.Parallel()
+	n := service.Node{Status: api.StatusAlive}
+	i := service.Instance{ID: "web", Weight: 1, Status: service.Passing}
+	for step, tt := range []struct {
+		add    func()
+		want   service.State
+		usable bool
+	}{
+		{func() { n.External = true }, service.StateServing, true},
+		{func() { i.Status = service.Warning }, service.StateWarning, true},
+		{func() { n.Status, n.Held = api.StatusFailed, true }, service.StateHeld, true},
+		{func() { n.Flapping = true }, service.StateFlapping, true},
+		{func() { i.Flapping = true }, service.StateFlapping, true},
+		{func() { i.Status = service.Critical }, service.StateCritical, false},
+		{func() { i.Weight = 0 }, service.StateDraining, false},
+		{func() { i.Drain = true }, service.StateDraining, false},
+		{func() { i.Status = service.Maintenance }, service.StateMaintenance, false},
+		{func() { n.Down = []string{"web"} }, service.StateDown, false},
+	} {
+		tt.add()
+		if got, _ := service.Classify(n, i); got != tt.want || got.Usable() != tt.usable {
+			t.Errorf("step %d: got %s, want %s; usable is %t", step, got, tt.want, got.Usable())
+		}
+	}
+}
+
+func TestHoldAppliesOnlyToAFailedMember(t *testing.T) {
+	t.Parallel()
+	i := service.Instance{ID: "web-1", Name: "web", Weight: 1, Status: service.Passing}
+	for _, tt := range []struct {
+		node service.Node
+		want service.State
+	}{
+		{service.Node{Status: api.StatusFailed, Held: true, Down: []string{"web"}}, service.StateHeld},
+		{service.Node{Status: api.StatusFailed, Held: true, Down: []string{"web-1"}}, service.StateDown},
+		{service.Node{Status: api.StatusLeaving, Held: true}, service.StateDown},
+		{service.Node{Status: api.StatusLeft, Held: true}, service.StateDown},
+		{service.Node{Status: api.StatusAlive, Held: true, Down: []string{"web-1"}}, service.StateServing},
+	} {
+		if got, _ := service.Classify(tt.node, i); got != tt.want {
+			t.Errorf("%+v: got %s, want %s", tt.node, got, tt.want)
+		}
+	}
+}
+
+func TestTrafficAmongPrioritiesAndServices(t *testing.T) {
+	t.Parallel()
+	const active, backup, none = service.TrafficActive, service.TrafficBackup, service.TrafficNone
+	type instances = []service.Instance
+	kept := service.Instance{Status: service.Critical, KeepCritical: true}
+	keptBackup := service.Instance{Status: service.Critical, KeepCritical: true, Priority: 1}
+	keptDraining := service.Instance{Status: service.Critical, KeepCritical: true, Drain: true}
+
+	for name, tt := range map[string]struct {
+		instances instances
+		want      []service.Traffic
+	}{
+		"the best priority comes first": {
+			instances{{Priority: 1}, {Priority: 2}}, []service.Traffic{active, backup},
+		},
+		"the best priority comes last": {
+			instances{{Priority: 2}, {Priority: 1}}, []service.Traffic{backup, active},
+		},
+		"only the worst priority":    {instances{{Priority: 65535}}, []service.Traffic{active}},
+		"keep_critical has backups":  {instances{kept, keptBackup}, []service.Traffic{active, backup}},
+		"a drain ends keep_critical": {instances{keptDraining}, []service.Traffic{none}},
+		"flapping beats critical":    {instances{kept, {Flapping: true}}, []service.Traffic{none, active}},
+		"another service is no replacement": {
+			instances{kept, {Name: "b", Priority: 1}, {Name: "c", Priority: 1, Flapping: true}},
+			[]service.Traffic{active, active, active},
+		},
+	} {
+		var list []service.Candidate
+		for _, i := range tt.instances {
+			i.Weight = 1
+			i.Status = cmp.Or(i.Status, service.Passing)
+			list = append(list, service.Candidate{Node: service.Node{Status: api.StatusAlive}, Instance: i})
+		}
+
+		var got []service.Traffic
+		for _, d := range service.SelectEach(list) {
+			got = append(got, d.Traffic)
+		}
+		if !slices.Equal(got, tt.want) {
+			t.Errorf("%s: got %v, want %v", name, got, tt.want)
 		}
 	}
 }
