@@ -125,3 +125,18 @@ func TestOtherFiles(t *testing.T) {
 		t.Errorf("an export: %v", err)
 	}
 }
+
+func TestFileWithACorrectChecksum(t *testing.T) {
+	t.Parallel()
+	for fields, valid := range map[string]bool{
+		`"of a later version": 1, "entries": []`: true,
+		`"node": 1, "entries": []`:               false,
+		`"entries": [{"key": 1}]`:                false,
+	} {
+		text := fmt.Appendf(nil, firstLine+"\n%s,\n", version, fields)
+		text = fmt.Appendf(text, lastLine, checksum(text))
+		if f, err := Parse(text); (err == nil) != valid || (f != nil) != valid {
+			t.Errorf("%s: got %+v, %v", fields, f, err)
+		}
+	}
+}
