@@ -63,6 +63,23 @@ func TestRead(t *testing.T) {
 			want: Previous{Clock: 2, Unrecognized: 9},
 			odd:  []string{"bogus", "alive: a", "alive: ", "alive:  1.1.1.1:1", "clock: x", "clock: -1", "foo: bar", "Leave", "clock:3"},
 		},
+		"lines that lack a part": {
+			text: "17\nfailed 5 127.0.0.1:1 a\nnot-alive\nalive: a \n",
+			want: Previous{Unrecognized: 4},
+			odd:  []string{"17", "failed 5 127.0.0.1:1 a", "not-alive", "alive: a "},
+		},
+		"a damaged line does not end an isolation": {
+			text: "# gossip:isolated 5\n# gossip:isolated x\n",
+			want: Previous{Isolated: time.Unix(5, 0)},
+		},
+		"a leave forgets the failed members, the tags and the isolation": {
+			text: "# gossip:seen failed 5 127.0.0.1:1 a\n# gossip:tags {}\ta\n# gossip:isolated 5\nleave\n",
+			want: Previous{Left: true},
+		},
+		"a second leave without events": {
+			text: "event-clock: 6\nleave\nleave\n",
+			want: Previous{Left: true, EventClockBeforeLeave: 6},
+		},
 		"a leave forgets": {
 			text: "alive: a 127.0.0.1:1\nclock: 5\nevent-clock: 6\nquery-clock: 7\nleave\n",
 			want: Previous{Left: true, EventClockBeforeLeave: 6},
