@@ -2,9 +2,13 @@ package kvfile
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -143,4 +147,140 @@ func TestChangedStructure(t *testing.T) {
 			}
 		}
 	}
+}
+
+// editedInPlace is edited for damage: the file still counts as written by this version.
+func editedInPlace(t *testing.T, change func(*bbolt.Tx) error) string {
+	t.Helper()
+	return edited(t, func(tx *bbolt.Tx) error {
+		return errors.Join(tx.Bucket(metaBucket).Put(commitKey, fmt.Append(nil, tx.ID())), change(tx))
+	})
+}
+
+// The intact entries are loaded, and saved in a new file.
+func TestDamageWithValidPagesIsFound(t *testing.T) {
+	t.Parallel()
+	key := []byte("key/0001")
+	changeValue := func(tx *bbolt.Tx) error {
+		entries := tx.Bucket(entriesBucket)
+		return entries.Put(key, bytes.Replace(entries.Get(key), []byte("vv"), []byte("vw"), 1))
+	}
+	for name, tt := range map[string]struct {
+		path   string
+		intact int
+	}{
+		"a missing entry":    {editedInPlace(t, func(tx *bbolt.Tx) error { return tx.Bucket(entriesBucket).Delete(key) }), 2},
+		"a missing checksum": {editedInPlace(t, func(tx *bbolt.Tx) error { return tx.Bucket(sumsBucket).Delete(key) }), 2},
+		"no metadata":        {edited(t, func(tx *bbolt.Tx) error { return tx.DeleteBucket(metaBucket) }), 3},
+		"neither metadata nor entries": {edited(t, func(tx *bbolt.Tx) error {
+			return errors.Join(tx.DeleteBucket(metaBucket), tx.DeleteBucket(entriesBucket))
+		}), 0},
+		"no metadata, but marks": {edited(t, func(tx *bbolt.Tx) error {
+			_, err := tx.CreateBucket(handledBucket)
+			return errors.Join(err, tx.DeleteBucket(metaBucket))
+		}), 3},
+		"a changed value after a rollback": {edited(t, changeValue), 2},
+		"a changed key after a rollback": {edited(t, func(tx *bbolt.Tx) error {
+			entries := tx.Bucket(entriesBucket)
+			return errors.Join(entries.Put([]byte("other"), bytes.Clone(entries.Get(key))), entries.Delete(key))
+		}), 2},
+	} {
+		o := manual(t, tt.path, new(""))
+		if _, err := os.Stat(o.DamagedPath()); err != nil || o.store.Stats().Entries != tt.intact {
+			t.Errorf("%s: %d entries were loaded, %v", name, o.store.Stats().Entries, err)
+		}
+		o.Save()
+		if tt.intact > 0 {
+			o.wantSaved(t, tt.intact, "")
+		}
+	}
+}
+
+// A mark that is saved first must not make the missing checksums count as damage.
+func TestChecksumsAreAddedAfterARollback(t *testing.T) {
+	t.Parallel()
+	o := manual(t, edited(t, func(tx *bbolt.Tx) error { return tx.DeleteBucket(sumsBucket) }), new(""))
+	if err := o.SetHandled("h", "k", kv.Stamp{Version: 1}); err != nil {
+		t.Fatal(err)
+	}
+	o.wantSaved(t, 3, "")
+
+	o.Save()
+	if err := o.SetHandled("h", "k", kv.Stamp{Version: 2}); err != nil {
+		t.Fatal(err)
+	}
+	if next := o.afterKill(t); !next.hasAllChecksums.Load() || next.store.Stats().Entries != 3 {
+		t.Errorf("the file still counts as that of an earlier release, with %+v", next.store.Stats())
+	}
+}
+
+// Otherwise a kill between two transactions could leave entries under the ID of another store.
+func TestIDsAreSavedFirst(t *testing.T) {
+	t.Parallel()
+	want := []string{kv.ClusterKey("1"), kv.ClusterKey("2"), kv.ClusterKey("3"), "A", "_balancer/a", "a", "b"}
+	u := kv.Unsaved{Keys: map[string][]*kv.Entry{}}
+	for _, key := range want {
+		u.Keys[key] = nil
+	}
+	for range 20 { // the order of a map varies
+		if got := keysInSaveOrder(&u); !slices.Equal(got, want) {
+			t.Fatalf("got %q, want %q", got, want)
+		}
+	}
+}
+
+func TestResetInSeveralTransactionsSavesAll(t *testing.T) {
+	t.Parallel()
+	o := manual(t, filepath.Join(t.TempDir(), "kv.db"), new("new"))
+	o.store.Replace(kv.New(kv.Config{}), kv.ID{})
+	o.write(t, kv.Write{Key: "a", Value: []byte("earlier")})
+	for _, key := range []string{"a", "b", "c"} {
+		o.write(t, kv.Write{Key: key, Value: make([]byte, batchSize/2)})
+	}
+
+	o.Save()
+	o.wantSaved(t, 3, "new")
+	if earlier, err := o.History("a"); err != nil || len(earlier) != 1 {
+		t.Errorf("got %d earlier values, %v; want that of the new store", len(earlier), err)
+	}
+}
+
+func TestHistoryLeavesOutDamagedValues(t *testing.T) {
+	t.Parallel()
+	path := filepath.Join(t.TempDir(), "kv.db")
+	a := manual(t, path, new(""))
+	for _, value := range []string{"damaged", "intact", "present"} {
+		a.write(t, kv.Write{Key: "k", Value: []byte(value)})
+	}
+	a.stop()
+	if err := os.WriteFile(path, bytes.ReplaceAll(read(t, path), []byte("damaged"), []byte("changed")), 0o600); err != nil {
+		t.Fatal(err)
+	}
+
+	earlier, err := manual(t, path, new("")).History("k")
+	if err != nil || len(earlier) != 1 || string(earlier[0].Value) != "intact" {
+		t.Errorf("got %v, %v", earlier, err)
+	}
+}
+
+// unsavable returns earlier values that bbolt rejects, as it would any on a full disk.
+func unsavable() []*kv.Entry { return []*kv.Entry{{Key: strings.Repeat("k", bbolt.MaxKeySize)}} }
+
+// The presence must not claim entries that the file lacks.
+func TestSaveThatFailsHalfwayKeepsTheRestAndTheOldMetadata(t *testing.T) {
+	t.Parallel()
+	o := manual(t, filepath.Join(t.TempDir(), "kv.db"), new("old"))
+	o.put(t, 1)
+	o.Save()
+	for _, key := range []string{"a", "b", "c"} {
+		o.write(t, kv.Write{Key: key, Value: make([]byte, batchSize/2)})
+	}
+
+	u := o.store.TakeUnsaved()
+	u.Keys["c"] = unsavable()
+	err := o.save(o.db, &u, meta{origin: []byte("new")})
+	if rest := slices.Collect(maps.Keys(u.Keys)); err == nil || !slices.Equal(rest, []string{"c"}) {
+		t.Errorf("got %v, and the unsaved keys %q", err, rest)
+	}
+	o.wantSaved(t, 3, "old")
 }

@@ -88,3 +88,41 @@ func TestNewerBolt(t *testing.T) {
 	}
 	refused(t, path, "format version 3")
 }
+
+// The later version may still be able to repair it.
+func TestDamagedFileOfANewerFormatIsRefused(t *testing.T) {
+	t.Parallel()
+	path := edited(t, func(tx *bbolt.Tx) error { return tx.Bucket(metaBucket).Put(formatKey, []byte("2")) })
+	data := read(t, path)
+
+	older := 0
+	first, _ := readHeader(bytes.NewReader(data), 0)
+	if second, _ := readHeader(bytes.NewReader(data), int64(os.Getpagesize())); second.tx < first.tx {
+		older = os.Getpagesize()
+	}
+	data[older+pageHeaderSize+boltHeaderSize] ^= 1 // its checksum
+	if err := os.WriteFile(path, data, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	refused(t, path, "format version 2")
+}
+
+func TestDamagedHeadersAreNoNewerBolt(t *testing.T) {
+	t.Parallel()
+	whole := read(t, edited(t, func(*bbolt.Tx) error { return nil }))
+	for name, change := range map[string]func(header []byte){
+		"the checksum": func(header []byte) { header[pageHeaderSize+boltHeaderSize] ^= 1 },
+		"the version":  func(header []byte) { native.PutUint32(header[boltVersionAt:], 256) },
+		"the magic number and the version": func(header []byte) {
+			header[boltVersionAt-4] ^= 1
+			native.PutUint32(header[boltVersionAt:], 3)
+		},
+	} {
+		data := bytes.Clone(whole)
+		change(data)
+		change(data[os.Getpagesize():])
+		if _, damaged := reopen(t, filepath.Join(t.TempDir(), "kv.db"), data); !damaged {
+			t.Errorf("%s: the file was not set aside", name)
+		}
+	}
+}

@@ -11,9 +11,11 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+	"go.etcd.io/bbolt"
 
 	"github.com/gossip/gossip/agent/internal/entries/kv"
 )
@@ -263,4 +265,73 @@ func TestMarkIsNotSavedBeforeItsEntry(t *testing.T) {
 	if got, err := open(t, path+".moved").Handled("h"); err != nil || !maps.Equal(got, old) {
 		t.Errorf("got %v, %v", got, err)
 	}
+}
+
+func TestDamageWhileRunningSavesAllEntriesAgain(t *testing.T) {
+	t.Parallel()
+	o := manual(t, filepath.Join(t.TempDir(), "kv.db"), new(""))
+	findDamage := func() error {
+		return o.withDB(func(db *bbolt.DB) error {
+			t.Cleanup(func() { _ = db.Close() }) // Windows deletes no file that is mapped
+			return &damageError{"test"}
+		}, createIfNoFile)
+	}
+	o.put(t, 3)
+	o.Save()
+
+	if err := findDamage(); !errors.Is(err, errSetAside) {
+		t.Fatalf("got %v, want %v", err, errSetAside)
+	}
+	o.Save()
+	o.wantSaved(t, 3, "")
+
+	// After the second time, the file must not pass for one without marks.
+	_ = findDamage()
+	if marks, err := o.Handled("h"); err == nil {
+		t.Errorf("got the marks %v, want an error", marks)
+	}
+}
+
+// Its entries may be the only copy.
+func TestFileThatCannotBeOpenedOrRenamedStays(t *testing.T) {
+	t.Parallel()
+	for name, files := range map[string][]string{
+		"it is a folder":         {"kv.db/file"},
+		"its new name is in use": {"kv.db", "kv.db.damaged/file"},
+	} {
+		dir := t.TempDir()
+		for _, file := range files {
+			path := filepath.Join(dir, file)
+			err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, []byte("cut"), 0o600))
+			if err != nil {
+				t.Fatal(err)
+			}
+		}
+
+		_, err := Open(Config{Path: filepath.Join(dir, "kv.db"), Store: kv.New(kv.Config{}), Log: hclog.NewNullLogger()})
+		if err == nil || string(read(t, filepath.Join(dir, files[0]))) != "cut" {
+			t.Errorf("%s: got %v, want an error and the same file", name, err)
+		}
+	}
+}
+
+func TestFailedSaveIsRepeatedWithoutAnotherChange(t *testing.T) {
+	t.Parallel()
+	dir := filepath.Join(t.TempDir(), "missing")
+	synctest.Test(t, func(t *testing.T) {
+		o := open(t, filepath.Join(dir, "kv.db"))
+		o.put(t, 1)
+		time.Sleep(5 * time.Minute)
+		synctest.Wait()
+		if o.Err() == nil {
+			t.Fatal("saved into a folder that does not exist")
+		}
+
+		if err := os.Mkdir(dir, 0o700); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(lastRetry)
+		synctest.Wait()
+		o.wantSaved(t, 1, "")
+	})
 }

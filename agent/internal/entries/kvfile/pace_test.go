@@ -53,3 +53,70 @@ func TestSavesDuringStorm(t *testing.T) {
 		}
 	})
 }
+
+func TestWhichSavesBeginAPause(t *testing.T) {
+	t.Parallel()
+	type save struct {
+		after time.Duration // the previous one
+		keys  int           // of agents
+		user  bool          // it also has a key of a user
+	}
+	for name, tt := range map[string]struct {
+		saves  []save
+		pauses bool // after the last one
+	}{
+		"16 keys":             {[]save{{keys: 16}}, true},
+		"15 keys":             {[]save{{keys: 15}}, false},
+		"16 in three seconds": {[]save{{keys: 8}, {after: 3 * time.Second, keys: 8}}, true},
+		"16 in four seconds":  {[]save{{keys: 8}, {after: 4 * time.Second, keys: 8}}, false},
+		"one more after 16":   {[]save{{keys: 16}, {after: 3 * time.Second, keys: 1}}, false},
+		"with a user's key":   {[]save{{keys: 16, user: true}}, false},
+		"a user in between":   {[]save{{keys: 8}, {user: true}, {keys: 8}}, false},
+	} {
+		var f File
+		now := time.Now()
+		for _, s := range tt.saves {
+			u := kv.Unsaved{Keys: map[string][]*kv.Entry{}}
+			for i := range s.keys {
+				u.Keys[fmt.Sprint(kv.ServicePrefix, i)] = nil
+			}
+			if s.user {
+				u.Keys["k"] = nil
+			}
+			now = now.Add(s.after)
+			f.pace(now, &u)
+		}
+		if pauses := f.pauseEnd.After(now); pauses != tt.pauses {
+			t.Errorf("%s: pauses: %t", name, pauses)
+		}
+	}
+}
+
+func TestSteadyChangesDelayASaveOnlyForALimitedTime(t *testing.T) {
+	t.Parallel()
+	for changes, want := range map[int]time.Duration{floodChanges - 1: batchDelay, floodChanges: 3 * time.Second} {
+		synctest.Test(t, func(t *testing.T) {
+			store := kv.New(kv.Config{Limit: 1 << 20})
+			f := &File{cfg: Config{Store: store}}
+			began, took := time.Now(), make(chan time.Duration, 1)
+			go func() {
+				f.collect(t.Context())
+				took <- time.Since(began)
+			}()
+
+			// The changes fall into the middle of each delay.
+			time.Sleep(batchDelay / 2)
+			for len(took) == 0 && time.Since(began) < 2*want {
+				for range changes {
+					if _, err := store.WriteReserved(time.Now(), kv.Write{Key: kv.ServicePrefix + "a"}); err != nil {
+						t.Fatal(err)
+					}
+				}
+				time.Sleep(batchDelay)
+			}
+			if got := <-took; got != want {
+				t.Errorf("%d changes in each delay: waited for %v, want %v", changes, got, want)
+			}
+		})
+	}
+}

@@ -1,9 +1,13 @@
 package kvfile
 
 import (
+	"context"
+	"errors"
 	"os"
 	"path/filepath"
 	"testing"
+
+	"github.com/gossip/gossip/agent/internal/entries/kv"
 )
 
 func TestFailedReplacementKeepsTheFileAndIsRepeated(t *testing.T) {
@@ -30,4 +34,94 @@ func TestFailedReplacementKeepsTheFileAndIsRepeated(t *testing.T) {
 		t.Errorf("the next save: %v", err)
 	}
 	o.wantSaved(t, 3, "")
+}
+
+// sameFile returns a test for whether the path still leads to the present file.
+func sameFile(t *testing.T, o opened) func() bool {
+	t.Helper()
+	before, err := o.handle.Stat()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return func() bool {
+		after, err := o.handle.Stat()
+		return err == nil && os.SameFile(before, after)
+	}
+}
+
+// During a conflict of stores, the file must keep the entries that it had before.
+func TestHoldSavesOnlyTheOrigin(t *testing.T) {
+	t.Parallel()
+	origin := "first"
+	o := manual(t, filepath.Join(t.TempDir(), "kv.db"), &origin)
+	o.put(t, 1)
+	o.Save()
+
+	origin = "second"
+	if err := o.SaveOrigin(); err != nil {
+		t.Fatal(err)
+	}
+	o.wantSaved(t, 1, "first")
+
+	o.Hold()
+	o.put(t, 2)
+	o.Save()
+	if err := o.SaveOrigin(); err != nil {
+		t.Fatal(err)
+	}
+	o.wantSaved(t, 1, "second")
+
+	ended, cancel := context.WithCancel(t.Context())
+	cancel()
+	if err := o.Flush(ended); !errors.Is(err, context.Canceled) {
+		t.Errorf("a client that waits for the held entries got %v", err)
+	}
+
+	o.Release()
+	o.Save()
+	o.wantSaved(t, 2, "second")
+}
+
+// A save in several transactions could leave a mixture of two stores.
+func TestWhichSavesReplaceTheFileInOneStep(t *testing.T) {
+	t.Parallel()
+	o := manual(t, filepath.Join(t.TempDir(), "kv.db"), new(""))
+	o.put(t, 1)
+	o.Save()
+
+	for _, step := range []struct {
+		name     string
+		change   func()
+		replaces bool
+	}{
+		{"a release without a hold", o.Release, false},
+		{"the end of a hold", func() { o.Hold(); o.Release() }, true},
+		{"the next write", func() { o.put(t, 1) }, false},
+		{"a reset", func() { o.store.Replace(kv.New(kv.Config{}), kv.ID{}) }, true},
+		{"the reset of an empty store", func() { o.store.Replace(kv.New(kv.Config{}), kv.ID{}) }, true},
+	} {
+		same := sameFile(t, o)
+		step.change()
+		o.Save()
+		if err := o.Err(); err != nil || same() == step.replaces {
+			t.Errorf("%s: replaced: %t, %v", step.name, !same(), err)
+		}
+	}
+}
+
+func TestIncompleteCopyDoesNotReplaceTheFile(t *testing.T) {
+	t.Parallel()
+	o := manual(t, filepath.Join(t.TempDir(), "kv.db"), new("old"))
+	o.put(t, 1)
+	o.Save()
+	for _, key := range []string{"a", "b", "c"} {
+		o.write(t, kv.Write{Key: key, Value: make([]byte, batchSize/2)})
+	}
+
+	u := o.store.TakeUnsaved()
+	u.Keys["c"] = unsavable()
+	if err := o.rewrite(u, meta{}); err == nil || len(u.Keys) != 3 {
+		t.Errorf("got %v, and %d unsaved keys; want an error and all 3", err, len(u.Keys))
+	}
+	o.wantSaved(t, 1, "old")
 }

@@ -45,3 +45,13 @@ func TestMarksOfRemovedHandlersExpire(t *testing.T) {
 		}
 	}
 }
+
+func TestRetainInAFileWithoutMarks(t *testing.T) {
+	t.Parallel()
+	o := manual(t, filepath.Join(t.TempDir(), "kv.db"), new(""))
+	o.put(t, 1)
+	o.Save()
+	if err := o.Retain(time.Now(), []string{"h"}); err != nil {
+		t.Error(err)
+	}
+}
