@@ -126,3 +126,83 @@ func TestFailuresWithoutPenalty(t *testing.T) {
 		}
 	}
 }
+
+// In each case, member 1 fails and returns three times in a row.
+func TestOnlyUnexplainedFailuresAddAPenalty(t *testing.T) {
+	t.Parallel()
+	for what, tt := range map[string]struct {
+		beforeFlap func(*world)
+		suppressed bool
+	}{
+		"one lost probe":          {func(w *world) { w.t.Health(w.now, 1) }, true},
+		"an overload just before": {func(w *world) { w.t.Health(w.now, 2); w.pass(quiet, true) }, false},
+		"an earlier overload":     {func(w *world) { w.t.Health(w.now, 2); w.pass(2*quiet, true) }, true},
+		"an announced leave":      {func(w *world) { w.set(1, 1, view.StatusLeaving) }, false},
+		"an isolation that has just ended": {func(w *world) {
+			w.pass(quiet, false)
+			w.pass(time.Second, true)
+		}, false},
+	} {
+		w := newWorld(5)
+		for range 3 {
+			tt.beforeFlap(w)
+			w.flap()
+		}
+		if m := w.assess().Marks.Of(name(1)); m.Suppressed != tt.suppressed {
+			t.Errorf("%s: got %+v", what, m)
+		}
+	}
+}
+
+func TestUndampEndsASuppressionAtOnce(t *testing.T) {
+	t.Parallel()
+	w := newWorld(5)
+	for range 3 {
+		w.flap()
+	}
+	w.t.Undamp("unknown")
+	w.refuse(1, 1) // does not end it either
+	if !w.assess().Marks.Of(name(1)).Suppressed {
+		t.Fatal("the member is not suppressed")
+	}
+
+	w.t.Undamp(name(1))
+	if m := w.assess().Marks; m.Len() != 0 {
+		t.Errorf("got %+v", m)
+	}
+}
+
+func TestSuppressionBeginsAboveTheLimitAndLastsUntilReuse(t *testing.T) {
+	t.Parallel()
+	d := trust.DefaultDamping()
+	start := time.Unix(1e9, 0)
+	var p trust.Penalty
+	p.Add(start, trust.Damping{}) // does not count, because damping is off
+	for returns := 1; returns <= 4; returns++ {
+		p.Add(start, d)
+		if _, _, got := p.Suppressed(start, d); got != (returns > 2) {
+			t.Errorf("after %d returns: suppressed is %t", returns, got)
+		}
+	}
+
+	// A penalty of 4 needs two half-lives to fall to 1.
+	end := start.Add(2 * d.HalfLife)
+	if _, until, got := p.Suppressed(end, d); got || !until.Equal(end) {
+		t.Errorf("at its end: got %t until %v", got, until)
+	}
+	if _, _, got := p.Suppressed(start, trust.Damping{}); got {
+		t.Error("it is suppressed although damping was turned off")
+	}
+
+	// One more return extends a suppression, but does not begin a new one after its end.
+	extended := p
+	extended.Add(end.Add(-time.Second), d)
+	if since, _, got := extended.Suppressed(end, d); !got || !since.Equal(start) {
+		t.Errorf("after a return in time: got %t since %v", got, since)
+	}
+	later := end.Add(time.Second)
+	p.Add(later, d)
+	if _, _, got := p.Suppressed(later, d); got {
+		t.Error("one return has begun a new suppression")
+	}
+}

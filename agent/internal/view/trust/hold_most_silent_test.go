@@ -2,6 +2,7 @@ package trust_test
 
 import (
 	"net/netip"
+	"strings"
 	"testing"
 
 	"github.com/gossip/gossip/agent/internal/view"
@@ -20,6 +21,9 @@ func TestJudge(t *testing.T) {
 	}
 	checked := func(i *service.Instance) { i.Detail = &service.Detail{PortChecked: true} }
 	critical := func(i *service.Instance) { i.Status = service.Critical }
+	kept := func(i *service.Instance) { i.Status, i.KeepCritical = service.Critical, true }
+	otherCheck := func(i *service.Instance) { i.Detail = &service.Detail{} }
+	id := func(id string) func(*service.Instance) { return func(i *service.Instance) { i.ID = id } }
 	at := func(addr string) func(*service.Instance) { return func(i *service.Instance) { i.Address = addr } }
 	// The number of a port is its result.
 	const accepts, refuses, silent, untested = uint16(trust.Accepts), uint16(trust.Refuses), uint16(trust.Silent), 99
@@ -43,6 +47,20 @@ func TestJudge(t *testing.T) {
 			want: &trust.Verdict{Held: true, Down: "web", Reached: "db"}},
 		{name: "untested", lost: list{instance("db", accepts), instance("web", untested)}},
 		{name: "another member has its address", lost: list{instance("web", accepts)}, replaced: true, want: &trust.Verdict{}},
+		{name: "silent with a check, and the last", lost: list{instance("web", silent, checked)}, want: held},
+		{name: "refuses, but its check uses another port", lost: list{instance("dns", refuses, otherCheck)}, want: held},
+		{name: "the survivor has capitals", lost: list{instance("web", silent)},
+			survivor: list{instance("Web", 80)}, want: &trust.Verdict{}},
+		{name: "no port to probe", lost: list{instance("web", 0)}, survivor: web, want: &trust.Verdict{}},
+		{name: "critical is not probed", lost: list{instance("web", untested, critical)}, want: held},
+		{name: "silent beside one that accepts",
+			lost: list{instance("web", accepts, id("a")), instance("web", accepts, id("b"), kept), instance("web", silent)},
+			want: &trust.Verdict{Held: true, Down: "web", Reached: "a\nb"}},
+		{name: "silent beside a critical one that accepts",
+			lost: list{instance("web", accepts, id("a"), kept), instance("web", silent)},
+			want: &trust.Verdict{Held: true, Reached: "a"}},
+		{name: "the last of one service", lost: list{instance("db", silent), instance("web", silent)},
+			survivor: web, want: &trust.Verdict{Held: true, Down: "web"}},
 		{name: "no instance", want: held},
 		{name: "loopback leads to this host", lost: list{instance("web", accepts, at("127.0.0.1"))}, survivor: web, want: &trust.Verdict{}},
 		{name: "a survivor has the address", lost: list{instance("web", accepts, at("10.1.1.1"))},
@@ -67,5 +85,53 @@ func TestJudge(t *testing.T) {
 				t.Errorf("got %+v, want %+v", verdicts, tt.want)
 			}
 		})
+	}
+}
+
+// A probe must reach what clients reach. An instance that it cannot reach counts as silent.
+func TestAddressOfAProbe(t *testing.T) {
+	t.Parallel()
+	for _, tt := range []struct {
+		member, address, resolved string
+		want                      string // "": no probe
+	}{
+		{"10.0.0.1", "", "", "10.0.0.1:80"},
+		{"::ffff:10.0.0.1", "", "", "10.0.0.1:80"},
+		{"10.0.0.1", "::ffff:10.0.0.2", "", "10.0.0.2:80"},
+		{"10.0.0.1", "web.invalid", "10.0.0.3 10.0.0.4", "10.0.0.3:80"},
+		{"10.0.0.1", "web.invalid", "", ""},
+		{"10.0.0.1", "127.0.0.1", "", ""},
+		{"127.0.0.2", "127.0.0.1", "", "127.0.0.1:80"},
+		{"10.0.0.1", "0.0.0.0", "", ""},
+		{"10.0.0.1", "fe80::1", "", ""},
+	} {
+		web := passing("web", 80)
+		web.Address = tt.address
+		web.Resolved = strings.Fields(tt.resolved)
+		m := member(1, view.StatusFailed, web)
+		m.Addr = netip.MustParseAddr(tt.member)
+
+		got := ""
+		trust.DecideHolds(trust.Evidence{
+			View:     &view.Snapshot{Members: []*view.Member{m}},
+			Lost:     []string{m.Name},
+			Port:     func(a netip.AddrPort) trust.Port { got = a.String(); return trust.Accepts },
+			Failover: func(string) bool { return false },
+		})
+		if got != tt.want {
+			t.Errorf("%+v: got %q", tt, got)
+		}
+	}
+}
+
+func TestOnlyFailedMembersGetAVerdict(t *testing.T) {
+	t.Parallel()
+	members := []*view.Member{member(1, view.StatusAlive), member(2, view.StatusLeft)}
+	verdicts := trust.DecideHolds(trust.Evidence{
+		View: &view.Snapshot{Members: members},
+		Lost: []string{name(1), name(2), name(3)},
+	})
+	if len(verdicts) > 0 {
+		t.Errorf("got %+v", verdicts)
 	}
 }

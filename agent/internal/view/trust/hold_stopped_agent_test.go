@@ -46,3 +46,78 @@ func TestLastBeyondItsLimit(t *testing.T) {
 		}
 	}
 }
+
+func TestHostIsProbedFromAMinuteBeforeTheLimit(t *testing.T) {
+	t.Parallel()
+	failed := member(1, view.StatusFailed, passing("db", 3306))
+	l := newLastHolds()
+	if got := l.decide(holdLimit-time.Minute-1, failed)[name(1)]; got.Stopped || l.hostProbes > 0 {
+		t.Errorf("too early: got %+v after %d probes", got, l.hostProbes)
+	}
+	if got := l.decide(1, failed)[name(1)]; !got.Stopped {
+		t.Errorf("a minute before the limit: got %+v", got)
+	}
+
+	// The port of the instance must not be probed for hours, so its result does not count any more.
+	l.port = trust.Silent
+	want := trust.Verdict{Held: true, Reached: "db", Stopped: true}
+	if got := l.decide(time.Minute, failed)[name(1)]; got != want {
+		t.Errorf("at the limit: got %+v, want %+v", got, want)
+	}
+
+	// An agent that accepts connections again has a minute to join.
+	l.host = trust.Accepts
+	if got := l.decide(time.Minute, failed); len(got) > 0 {
+		t.Errorf("a minute after the last refusal: got %+v", got)
+	}
+}
+
+func TestWithoutALimitOnlyThePortCounts(t *testing.T) {
+	t.Parallel()
+	l := newLastHolds()
+	l.Limit = 0
+	got := l.decide(time.Hour, member(1, view.StatusFailed, passing("db", 3306)))[name(1)]
+	if got != (trust.Verdict{Held: true, Reached: "db"}) || l.hostProbes > 0 {
+		t.Errorf("got %+v after %d probes of the host", got, l.hostProbes)
+	}
+}
+
+func TestStoppedAgentExtendsOnlyHeldInstancesOfItsHost(t *testing.T) {
+	t.Parallel()
+	elsewhere := passing("elsewhere", 80)
+	elsewhere.Address = "10.9.9.9"
+	waiting := passing("waiting", 81)
+	failed := member(1, view.StatusFailed, passing("db", 3306), elsewhere, waiting)
+
+	l := newLastHolds()
+	l.decide(0, failed, member(2, view.StatusAlive, waiting))
+	want := trust.Verdict{Held: true, Reached: "db", Down: "elsewhere\nwaiting", Stopped: true}
+	if got := l.decide(holdLimit, failed)[name(1)]; got != want {
+		t.Errorf("got %+v, want %+v", got, want)
+	}
+
+	l = newLastHolds()
+	got := l.decide(holdLimit-time.Second, member(1, view.StatusFailed, elsewhere))[name(1)]
+	if got.Stopped || l.hostProbes > 0 {
+		t.Errorf("without such an instance: got %+v after %d probes", got, l.hostProbes)
+	}
+}
+
+func TestHoldOfAStoppedAgentEndsAtTheLongerLimit(t *testing.T) {
+	t.Parallel()
+	for limit, want := range map[time.Duration]time.Duration{0: holdLimit, time.Hour: time.Hour} {
+		w := newWorld(6)
+		w.restart(trust.Config{Measured: true, HoldLimit: holdLimit, StoppedLimit: limit})
+		w.failWithDB()
+		w.lastVerdict(trust.Verdict{Held: true, Reached: "db", Stopped: true})
+
+		w.now = w.now.Add(want - 1)
+		if len(w.t.Recent(w.now)) != 1 || !w.hold(5).Held {
+			t.Errorf("with %v: the hold ends before %v", limit, want)
+		}
+		w.now = w.now.Add(1)
+		if len(w.t.Recent(w.now)) > 0 || w.hold(5).Held {
+			t.Errorf("with %v: the hold exceeds %v", limit, want)
+		}
+	}
+}
