@@ -421,3 +421,34 @@ func TestClientCertificates(t *testing.T) {
 		t.Errorf("a key as authority: got %v", err)
 	}
 }
+
+func TestConnectionWithoutARequestGivesUpItsPlace(t *testing.T) {
+	t.Parallel()
+	for _, closes := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			send := virtual(t, 1, io.Discard)
+			first := send(1, "GET /v1/x?token=s HTTP/1.1\r\nHost: a\r\n\r\n")
+			if closes {
+				first = send(1, blocking)
+				_ = first.Close()
+			}
+			synctest.Wait()
+
+			if !send(2, blocking).open() || first.open() {
+				t.Errorf("the first client has closed: %t; it keeps its place", closes)
+			}
+		})
+	}
+}
+
+// Programs on this host share an address.
+func TestLimitOfOneClientSparesThisHost(t *testing.T) {
+	t.Parallel()
+	s := New(Config{MaxConns: 10, MaxClientConns: 1, Log: log.New(io.Discard, "", 0)})
+	for range 2 {
+		c := s.conns.accept(t.Context(), &peerConn{ip: "127.0.0.1"}).Value(connKey{}).(*conn)
+		if refusal := s.conns.use(c); refusal != "" {
+			t.Error(refusal)
+		}
+	}
+}
