@@ -22,8 +22,11 @@ type Caller struct {
 	Unprivileged bool
 	// Unchecked callers have no level, because the agent cannot tell now whether their token is valid.
 	Unchecked bool
-	Addr      string    // for the log
-	Expires   time.Time // of its token; zero: never
+	// TokenIgnored means that the client has sent a token, but the agent uses none. Its rights are
+	// those of a client without a token.
+	TokenIgnored bool
+	Addr         string    // for the log
+	Expires      time.Time // of its token; zero: never
 }
 
 // Expiry returns "the token has expired at ..." if that is why the caller has no level, and otherwise "".

@@ -82,6 +82,13 @@ func (p *policy) caller(c Client) Caller {
 	if c.Token != "" && usesTokens {
 		return p.tokenCaller(c.Token)
 	}
+	caller := p.callerWithoutToken(c)
+	caller.TokenIgnored = c.Token != ""
+	return caller
+}
+
+// callerWithoutToken identifies a client by its certificate, else by its local user.
+func (p *policy) callerWithoutToken(c Client) Caller {
 	if caller, ok := p.certificateCaller(c.TLS); ok {
 		return caller
 	}

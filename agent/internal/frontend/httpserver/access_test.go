@@ -277,3 +277,15 @@ func TestHandlerOfTheLongestPrefixAnswers(t *testing.T) {
 		}
 	}
 }
+
+// A check runs as the agent's user, which is an administrator. An agent without tokens ignores the
+// token that a check sends, so that token must not lift the limit.
+func TestHealthCheckWithAnIgnoredTokenMayOnlyRead(t *testing.T) {
+	t.Parallel()
+	d := newDirect(t, access.Config{Admins: func(net.Conn) (string, bool) { return "gossip", true }})
+	for method, want := range map[string]string{"GET": "read", "PUT": "refused"} {
+		if got := d.level(request(t, method, "/v1/x", fromCheck, "X-Consul-Token: any")); got != want {
+			t.Errorf("%s: got %s, want %s", method, got, want)
+		}
+	}
+}

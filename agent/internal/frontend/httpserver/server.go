@@ -206,7 +206,8 @@ func (s *Server) serveRestricted(
 	// token gets at most the level read, whatever other local programs may do.
 	caller := rights
 	caller.Addr = r.RemoteAddr
-	if fromHealthCheck(r) && credentials.Local && credentials.Token == "" {
+	withoutToken := credentials.Token == "" || rights.TokenIgnored
+	if fromHealthCheck(r) && credentials.Local && withoutToken {
 		caller.Level = min(caller.Level, access.Read)
 	}
 	if caller.Level < needs {
