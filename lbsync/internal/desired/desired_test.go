@@ -3,6 +3,7 @@ package desired_test
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"net"
 	"net/netip"
@@ -26,6 +27,15 @@ func member(name, addr, status string, tags ...string) api.Member {
 		key, value, _ := strings.Cut(tag, "=")
 		m.Tags[key] = value
 	}
+	return m
+}
+
+// webSpec selects all instances of the service web.
+var webSpec = desired.Spec{Name: "web", Published: "web"}
+
+// offering returns the member with these registered instances.
+func offering(m api.Member, instances ...service.Instance) api.Member {
+	m.Registered = instances
 	return m
 }
 
@@ -111,6 +121,55 @@ func TestEvaluate(t *testing.T) {
 			rejected: []string{": no name", "-a: begin with", "a\nb: its name has", "a;b: its name has \";\"", "addrx: not an IP",
 				"loop: allow_loopback", "multi: a multicast", strings.Repeat("n", 129) + ": limit is 128", "noaddr: 0 bytes", "none: is unspecified",
 				"noport: publishes no port", "port0: from 1 to 65535", "portx: not a port", "twin2: member twin1 has the same", "weightx: not a weight", "zone: has a zone"}},
+		{name: "a required tag must exist, even if it may be empty",
+			spec:    desired.Spec{Name: "web", Port: 80, Tags: []desired.Match{{Key: "canary"}}},
+			members: []api.Member{member("a", "10.0.0.1", "alive", "canary="), member("b", "10.0.0.2", "alive")},
+			want:    "a=10.0.0.1:80"},
+		{name: "a drain tag must exist, even if it may be empty",
+			spec:    desired.Spec{Name: "web", Port: 80, DrainTags: map[string]string{"out": ""}},
+			members: []api.Member{member("a", "10.0.0.1", "alive", "out="), member("b", "10.0.0.2", "alive")},
+			want:    "a=10.0.0.1:80+drain b=10.0.0.2:80"},
+		{name: "a tag without a key sets no address, port or weight", spec: web,
+			members: []api.Member{member("a", "10.0.0.1", "alive", "svc:web=80", "=7")},
+			want:    "a=10.0.0.1:80"},
+		{name: "the limits of endpoint tags",
+			spec: desired.Spec{Name: "web", Port: 80, AddressTag: "addr", PortTag: "http", WeightTag: "weight"},
+			members: []api.Member{
+				member("a", "10.0.0.1", "alive", "addr=::ffff:192.0.2.1", "http=65535", "weight=256"),
+				member("b", "10.0.0.2", "alive", "http=0"),
+				member("c", "10.0.0.3", "alive", "weight=much"),
+				member("d", "10.0.0.4", "alive", "addr=255.255.255.255"),
+			},
+			want: "a=192.0.2.1:65535/w256", rejected: []string{"b", "c", "d"}},
+		{name: "an operator drains a server or all servers of a member",
+			spec: desired.Spec{Name: "web", Published: "web", Drained: map[string]bool{"a-1": true, "b": true}},
+			members: []api.Member{
+				offering(member("a", "10.0.0.1", "alive"), instances("1:81 2:82")...),
+				offering(member("b", "10.0.0.2", "alive"), instances("1:81")...),
+			},
+			want: "a-1=10.0.0.1:81+drain a-2=10.0.0.1:82 b-1=10.0.0.2:81+drain"},
+		{name: "the published name counts, not that of the block", spec: desired.Spec{Name: "front", Published: "web"},
+			members: []api.Member{member("a", "10.0.0.1", "alive", "svc:front=81", "svc:web=80")},
+			want:    "a=10.0.0.1:80"},
+		{name: "a role in another case adds no other service", spec: web,
+			members: []api.Member{member("a", "10.0.0.1", "alive", "role=WEB", "port=80", "svc:db=5432")},
+			want:    "a=10.0.0.1:80"},
+		{name: "invalid tags are reported only if they cost a live member its server", spec: web,
+			members: []api.Member{
+				member("a", "10.0.0.1", "alive", "svc:web=80", "svc:db=x"),
+				member("b", "10.0.0.2", "alive", "svc:db=x"),
+				member("c", "10.0.0.3", "alive", "role=Web", "port=x"),
+				offering(member("d", "10.0.0.4", "failed", "svc:web=x"), service.Instance{ID: "db", Name: "db"}),
+			},
+			want: "a=10.0.0.1:80", rejected: []string{"c"}},
+		{name: "invalid service tags do not matter if only tags select", spec: desired.Spec{Name: "web", Port: 80},
+			members: []api.Member{member("a", "10.0.0.1", "alive", "svc:web=x")},
+			want:    "a=10.0.0.1:80"},
+		{name: "of two servers with one address, the better priority stays", spec: web,
+			members: []api.Member{
+				member("a", "10.0.0.1", "alive", "svc:web=80,p=1"), member("b", "10.0.0.1", "alive", "svc:web=80"),
+			},
+			want: "b=10.0.0.1:80", rejected: []string{"a"}},
 		{name: "loopback if allowed", spec: desired.Spec{Name: "web", Published: "web", AllowLoopback: true},
 			members: []api.Member{member("a", "127.0.0.2", "alive", "role=web", "port=80")}, want: "a=127.0.0.2:80"},
 	}
@@ -155,6 +214,14 @@ func web(text string) service.Instance {
 		Tags: []string{id}, Meta: map[string]string{"version": port}}
 }
 
+// instances returns an instance for each word, see web.
+func instances(text string) (list []service.Instance) {
+	for _, word := range strings.Fields(text) {
+		list = append(list, web(word))
+	}
+	return list
+}
+
 // TestInstances has services that the agents of members have registered.
 func TestInstances(t *testing.T) {
 	t.Parallel()
@@ -174,7 +241,10 @@ func TestInstances(t *testing.T) {
 		{name: "by meta", spec: desired.Spec{Filter: desired.Filter{Meta: map[string]string{"version": "81"}}}, a: "v1:81 v2:82", ab: "web:81", want: "a-b=10.0.0.2:81 a-v1=10.0.0.1:81"},
 		{name: "the name of another member", a: "b:81 web:82", ab: "web:81", want: "a=10.0.0.1:82 a-b=10.0.0.2:81", rejected: "a-b: another member or instance has the name"},
 		{name: "the name of another instance", a: "b-c:81", ab: "c:81", want: "a-b-c=10.0.0.1:81", rejected: "a-b-c: another member or instance has the name"},
+		{name: "the name of a member without the service", a: "b:81", rejected: "a-b"},
 		{name: "an ID with other characters", a: "x;y:81 web:82", want: "a=10.0.0.1:82 a-x_y-0eb2662caca5=10.0.0.1:81"},
+		{name: "the longest ID without a hash", a: strings.Repeat("x", 126) + ":81",
+			want: "a-" + strings.Repeat("x", 126) + "=10.0.0.1:81"},
 		{name: "a long ID", a: strings.Repeat("x", 127) + ":81", want: "a-" + strings.Repeat("x", 113) + "-541941261e63=10.0.0.1:81"},
 		{name: "high weights", a: "1:81*1000 2:82*100 3:83*1", want: "a-1=10.0.0.1:81/w256 a-2=10.0.0.1:82/w25 a-3=10.0.0.1:83/w1"},
 		{name: "a critical instance does not set the scale", a: "1:81*60000=critical 2:82*200 3:83", want: "a-1=10.0.0.1:81/w256+drain a-2=10.0.0.1:82/w200 a-3=10.0.0.1:83"},
@@ -286,6 +356,8 @@ func TestDNSLabels(t *testing.T) {
 		{member("web-1", "10.0.0.2", "failed"), "_x57eb-1"},
 		{member("web-1", "10.0.0.2", "left"), "web-1"},
 		{member("web-2", "10.0.0.2", "alive"), "web-1"},
+		{member("WEB-1", "10.0.0.2", "alive"), "_x57eb-1"},
+		{member("WEB-1", "10.0.0.2", "left"), "web-1"},
 	} {
 		res := desired.Evaluate(desired.Spec{Name: "web", Published: "web"}, []api.Member{member("Web-1", "10.0.0.1", "alive", "svc:web=80"), tt.other})
 		if got, _ := res.Server("Web-1"); got.DNSLabel != tt.want {
@@ -353,5 +425,170 @@ func TestAddressOfAFailedMemberIsTaken(t *testing.T) {
 		if got := desired.Evaluate(desired.Spec{Name: "web", Published: "web"}, members).Unfit["old"]; got != want {
 			t.Errorf("the new member has %s: got %q, want %q", tag, got, want)
 		}
+	}
+}
+
+// The server of a failed member is replaced only if a live agent has its gossip address and port,
+// and the instance has no address of its own.
+func TestWhichServersAreReplaced(t *testing.T) {
+	t.Parallel()
+	for name, tt := range map[string]struct {
+		edit func(old, successor *api.Member)
+		want []string
+	}{
+		"another agent has the address": {func(_, _ *api.Member) {}, []string{"old"}},
+		"the old member is held":        {func(old, _ *api.Member) { old.Held = true }, []string{"old"}},
+		"the old member has left":       {edit: func(old, _ *api.Member) { old.Status = api.StatusLeft }},
+		"the old node is external":      {edit: func(old, _ *api.Member) { old.External = true }},
+		"the instance is elsewhere":     {edit: func(old, _ *api.Member) { old.Registered[0].Address = "10.0.0.9" }},
+		"the new member has failed":     {edit: func(_, m *api.Member) { m.Status = api.StatusFailed }},
+		"the new node is external":      {edit: func(_, m *api.Member) { m.External = true }},
+		"two agents share a host":       {edit: func(_, m *api.Member) { m.Port++ }},
+	} {
+		old := offering(member("old", "10.0.0.1", api.StatusFailed), web("web:80"))
+		successor := member("new", "10.0.0.1", api.StatusAlive)
+		tt.edit(&old, &successor)
+
+		res := desired.Evaluate(webSpec, []api.Member{successor, old})
+		if !slices.Equal(res.Replaced, tt.want) || len(res.Unfit) != len(tt.want) || len(res.Servers) > 0 {
+			t.Errorf("%s: replaced %v, unfit %v, servers %q", name, res.Replaced, res.Unfit, summary(res))
+		}
+	}
+}
+
+func TestWhatAMissingServerMeans(t *testing.T) {
+	t.Parallel()
+	res := desired.Evaluate(webSpec, []api.Member{
+		member("a", "10.0.0.1", api.StatusAlive),
+		member("b", "10.0.0.2", api.StatusFailed),
+		member("c", "10.0.0.3", api.StatusLeaving),
+		member("d", "10.0.0.4", "none"),
+	})
+
+	want := map[string]instance.Ask{
+		"a": instance.Withdrew, "b": instance.Failed, "c": instance.Left, "d": instance.Failed,
+	}
+	if !maps.Equal(res.Members, want) || res.Alive != 1 {
+		t.Errorf("got %v with %d alive, want %v with 1", res.Members, res.Alive, want)
+	}
+}
+
+// Package decide holds all removals while a changed selection finds no instance.
+func TestSelectionChangesWithEachSelectingSetting(t *testing.T) {
+	t.Parallel()
+	seen := map[string]desired.Spec{}
+	for _, spec := range []desired.Spec{
+		{},
+		{Published: "web"},
+		{Filter: desired.Filter{Tags: []string{"v2"}}},
+		{Filter: desired.Filter{Meta: map[string]string{"version": "2"}}},
+		{AddressTag: "tag"},
+		{PortTag: "tag"},
+		{Port: 80},
+		{AllowLoopback: true},
+		{Tags: []desired.Match{{Key: "dc"}}},
+		{Tags: []desired.Match{{Key: "rack"}}},
+		{Tags: []desired.Match{{Key: "dc", Exact: "eu"}}},
+		{Tags: []desired.Match{{Key: "dc", Pattern: regexp.MustCompile("eu")}}},
+	} {
+		if other, same := seen[spec.Selection()]; same {
+			t.Errorf("%+v has the selection of %+v", spec, other)
+		}
+		seen[spec.Selection()] = spec
+	}
+
+	other := desired.Spec{WeightTag: "weight", Drained: map[string]bool{"a": true}}
+	if other.Selection() != (desired.Spec{}).Selection() {
+		t.Error("weights or drains change the selection")
+	}
+}
+
+// An update waits only for the load balancers that select its instance.
+func TestPartDescribesTheSelection(t *testing.T) {
+	t.Parallel()
+	filter := desired.Filter{Tags: []string{"v2"}, Meta: map[string]string{"version": "2"}}
+	tags := []desired.Match{{Key: "dc", Exact: "eu"}, {Key: "tier", Pattern: regexp.MustCompile("fr.*")}}
+
+	got, _ := desired.Spec{Filter: filter, Tags: tags}.Part("web")
+	want := api.BalancerPart{
+		Service: "web", Tags: filter.Tags, Meta: filter.Meta,
+		MemberTags:     map[string]string{"dc": "eu"},
+		MemberPatterns: map[string]string{"tier": "fr.*"},
+	}
+	if !reflect.DeepEqual(got, want) {
+		t.Errorf("got %+v, want %+v", got, want)
+	}
+
+	for _, tt := range []struct {
+		spec    desired.Spec
+		partial bool
+	}{
+		{webSpec, false},
+		{desired.Spec{Tags: tags}, true},
+		{desired.Spec{Filter: desired.Filter{Tags: filter.Tags}}, true},
+		{desired.Spec{Filter: desired.Filter{Meta: filter.Meta}}, true},
+	} {
+		if _, partial := tt.spec.Part("web"); partial != tt.partial {
+			t.Errorf("%+v: partial is %t", tt.spec, partial)
+		}
+	}
+}
+
+func TestServersOfOneMember(t *testing.T) {
+	t.Parallel()
+	m := offering(member("a", "10.0.0.1", api.StatusFailed), instances("web:81 2:82 3:0")...)
+
+	if got := desired.ServerNames(webSpec, m, []string{"2", "unknown"}); !slices.Equal(got, []string{"a-2"}) {
+		t.Errorf("names: got %q", got)
+	}
+
+	ids := map[string]string{"a": "web", "a-2": "2", "a-3": "3"}
+	if got := desired.InstanceIDs(webSpec, m); !maps.Equal(got, ids) {
+		t.Errorf("IDs: got %v, want %v", got, ids)
+	}
+
+	for server, want := range map[string]netip.AddrPort{
+		"a":   netip.MustParseAddrPort("10.0.0.1:81"),
+		"a-2": netip.MustParseAddrPort("10.0.0.1:82"),
+		"a-3": {}, // it has no port
+		"b":   {},
+	} {
+		if got := desired.AddressOf(webSpec, m, server); got != want {
+			t.Errorf("address of %s: got %v, want %v", server, got, want)
+		}
+	}
+}
+
+// The DNS name of the member would lead past a server that has another address.
+func TestInstanceWithItsOwnAddress(t *testing.T) {
+	t.Parallel()
+	for _, tt := range []struct {
+		address     string
+		resolved    []string
+		want, label string
+	}{
+		{"10.0.0.1", nil, "a=10.0.0.1:80", "a"},
+		{"::ffff:10.0.0.9", nil, "a=10.0.0.9:80", ""},
+		{"db.example", []string{"10.0.0.8", "10.0.0.9"}, "a=10.0.0.8:80", ""},
+		{"db.example", nil, "", ""},
+	} {
+		i := web("web:80")
+		i.Address, i.Resolved = tt.address, tt.resolved
+
+		res := desired.Evaluate(webSpec, []api.Member{offering(member("a", "10.0.0.1", "alive"), i)})
+		if s, _ := res.Server("a"); summary(res) != tt.want || s.DNSLabel != tt.label {
+			t.Errorf("%+v: got %q with the label %q", tt, summary(res), s.DNSLabel)
+		}
+	}
+}
+
+// All services read the same list of members.
+func TestEvaluateDoesNotReorderItsArgument(t *testing.T) {
+	t.Parallel()
+	members := []api.Member{member("b", "10.0.0.2", "alive"), member("a", "10.0.0.1", "alive")}
+
+	desired.Evaluate(webSpec, members)
+	if members[0].Name != "b" {
+		t.Errorf("got %+v", members)
 	}
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/service"
+	"github.com/gossip/gossip/lbsync/internal/instance"
 )
 
 func TestServersOfOtherSites(t *testing.T) {
@@ -23,6 +24,9 @@ func TestServersOfOtherSites(t *testing.T) {
 		{strings.Repeat("b", 128), "us", "web", `b{112}-[0-9a-f]{12}\.us`, ""},
 		{"a", "us", "web", "", "another member or instance has the name a.us"},
 		{"b@c", "us", "web", "", `its name has "@"`},
+		{"b", strings.Repeat("u", 128), "web", "", ""},
+		{"b", "-us", "web", "", "begin with"},
+		{strings.Repeat("b", 129), "us", "web", "", ""},
 		{"b", "u s", "web", "", `its name has " "`},
 	} {
 		remote := api.Member{
@@ -45,6 +49,58 @@ func TestServersOfOtherSites(t *testing.T) {
 		}
 		if s := res.Servers[1]; !regexp.MustCompile("^"+tt.name+"$").MatchString(s.Name) || s.Site != tt.site || s.Member != remote.Name || s.DNSLabel != "" || s.Backup {
 			t.Errorf("%s: %+v", remote.Name, s.Server)
+		}
+	}
+}
+
+// Only the site with the traffic and the next one of the failover rule have servers.
+func TestLaterSitesAreDropped(t *testing.T) {
+	t.Parallel()
+	for _, tt := range []struct {
+		members          string // NODE[@SITE]/PRIORITY[,drain]
+		servers, dropped string
+		site             string // that has the traffic; "-" for none
+		remote           int
+	}{
+		{"a/0 b/1", "a b", "", "", 0},
+		{"a/0 u@us/1 v@us/2 x@ap/3", "a u.us v.us", "x@ap", "", 2},
+		{"a/0 u@us/2 x@ap/1", "a x.ap", "u@us", "", 1},
+		{"a/0 u@us/1,drain x@ap/2", "a u.us x.ap", "", "", 1},
+		{"a/1 u@us/0 x@ap/2 y@sa/3", "a u.us x.ap", "y@sa", "us", 2},
+		{"u@us/0 x@ap/1", "u.us x.ap", "", "us", 2},
+		{"a/0,drain u@us/1 x@ap/2", "a u.us x.ap", "", "us", 2},
+		{"a/0,drain u@us/1,drain", "a u.us", "", "-", 0},
+	} {
+		var members []api.Member
+		for n, word := range strings.Fields(tt.members) {
+			name, options, _ := strings.Cut(word, "/")
+			_, site, _ := strings.Cut(name, "@")
+			members = append(members, api.Member{
+				Name: name, Site: site, Addr: []byte{10, 0, 0, byte(n + 1)}, Status: api.StatusAlive,
+				Tags: map[string]string{"svc:web": "80,p=" + options},
+			})
+		}
+		res := Evaluate(Spec{Name: "web", Published: "web", Failover: true}, members)
+
+		var servers, dropped []string
+		for _, s := range res.Servers {
+			servers = append(servers, s.Name)
+		}
+		for _, m := range members {
+			if res.Members[m.Name] == instance.Left {
+				dropped = append(dropped, m.Name)
+			}
+		}
+		if strings.Join(servers, " ") != tt.servers || strings.Join(dropped, " ") != tt.dropped {
+			t.Errorf("%s: got the servers %v, and %v dropped", tt.members, servers, dropped)
+		}
+
+		site, ok := res.Site()
+		if !ok {
+			site = "-"
+		}
+		if site != tt.site || res.Remote() != tt.remote {
+			t.Errorf("%s: %q has the traffic, and %d servers are remote", tt.members, site, res.Remote())
 		}
 	}
 }
