@@ -27,6 +27,16 @@ func TestDebounce(t *testing.T) {
 		{"a further addition starts the wait again", []step{{0, [changeKinds]string{"a", "", ""}, 300}, {200, [changeKinds]string{"ab", "", ""}, 500}}},
 		{"but not past the maximum", []step{{0, [changeKinds]string{"a", "", ""}, 300}, {1900, [changeKinds]string{"b", "", ""}, 2000}}},
 		{"a leave is quicker than a failure", []step{{0, [changeKinds]string{"", "", "a"}, 1000}, {500, [changeKinds]string{"", "b", "a"}, 600}}},
+		{"a change that returns beside another waits anew", []step{
+			{0, [changeKinds]string{"a", "", "b"}, 300},
+			{100, [changeKinds]string{"", "", "b"}, 1000},
+			{200, [changeKinds]string{"a", "", "b"}, 500},
+		}},
+		{"the maximum starts again after all changes went away", []step{
+			{0, [changeKinds]string{"a", "", ""}, 300},
+			{100, [changeKinds]string{}, none},
+			{1900, [changeKinds]string{"a", "", ""}, 2200},
+		}},
 		{"what went away no longer waits", []step{{0, [changeKinds]string{"", "", "a"}, 1000}, {500, [changeKinds]string{}, none}, {900, [changeKinds]string{"", "", "a"}, 1900}}},
 	}
 	for _, tt := range tests {
@@ -101,5 +111,13 @@ func TestQuiescence(t *testing.T) {
 				now = timer
 			}
 		}
+	}
+}
+
+func TestUpdateLengthensNoWait(t *testing.T) {
+	t.Parallel()
+	short := config.Wait{Add: time.Millisecond, Leave: time.Millisecond, Fail: time.Second, Max: time.Second}
+	if got := shorten(short, true); got != short {
+		t.Errorf("got %+v", got)
 	}
 }

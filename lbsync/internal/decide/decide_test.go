@@ -345,3 +345,133 @@ func TestFacts(t *testing.T) {
 		}
 	}
 }
+
+// The caller applies, saves and logs by these fields of the status.
+func TestStatusReportsEachStep(t *testing.T) {
+	t.Parallel()
+	d := decide.New(web(lax), nil)
+	var previous decide.Status
+	for n, s := range []struct {
+		at       time.Duration
+		members  string
+		distrust bool
+		want     string // the flags that are set, and the reported servers
+	}{
+		{0, "", false, "changed moved generation caused=0s"},
+		{0, "", false, ""},
+		{1 * sec, "a b c", false, "pending save"}, // the selection has found instances
+		{2 * sec, "a b c", false, "changed moved generation caused=1s added=[a b c]"},
+		{3 * sec, "a b c", false, "moved generation"}, // the probation ends
+		{4 * sec, "a b c", false, ""},
+		{5 * sec, "a@10.9.9.9 b c=failed", false, "pending"},
+		{6 * sec, "a@10.9.9.9 b c=failed", false, "changed moved generation caused=5s updated=[a] removed=[{c failed}]"},
+		{7 * sec, "a@10.9.9.9 b c=failed", false, "moved generation"}, // no load balancer has c any more
+		{8 * sec, "a@10.9.9.9 b=withdrawn", true, "generation"},       // the set has a reason for a hold
+		{9 * sec, "a@10.9.9.9 b=withdrawn", true, ""},
+	} {
+		view := moment{members: s.members, distrust: s.distrust}.view("")
+		all, _ := d.Step(start.Add(s.at), view, false)
+		st := all[0]
+
+		var words []string
+		add := func(applies bool, word string) {
+			if applies {
+				words = append(words, word)
+			}
+		}
+		add(st.Changed, "changed")
+		add(st.Moved, "moved")
+		add(st.Gen > previous.Gen, "generation")
+		add(st.Pending, "pending")
+		add(st.SaveNow, "save")
+		add(st.AckSpent, "ack")
+		add(!st.Caused.IsZero(), fmt.Sprint("caused=", st.Caused.Sub(start)))
+		add(len(st.Added) > 0, fmt.Sprint("added=", st.Added))
+		add(len(st.Updated) > 0, fmt.Sprint("updated=", st.Updated))
+		add(len(st.Removed) > 0, fmt.Sprint("removed=", st.Removed))
+		if got := strings.Join(words, " "); got != s.want {
+			t.Errorf("step %d: got %q, want %q", n, got, s.want)
+		}
+		if set(st.Before) != set(previous.Service) {
+			t.Errorf("step %d: before it were %q, want %q", n, set(st.Before), set(previous.Service))
+		}
+		previous = st
+	}
+}
+
+func TestSetHasWhatLoadBalancersNeed(t *testing.T) {
+	t.Parallel()
+	services := web(lax)
+	services[0].Drain.Force = true
+	st, _ := decide.New(services, nil).Step(start, decide.View{Members: members("a b c@0.0.0.0")}, true)
+
+	got := st[0].Service
+	if got.Name != "web" || !got.Force || got.DrainTimeout != 30*sec || set(got) != "a b" {
+		t.Fatalf("got %+v", got)
+	}
+	if a, b := got.Servers[0].ID, got.Servers[1].ID; a == 0 || b == 0 || a == b {
+		t.Errorf("the IDs are %d and %d", a, b)
+	}
+	if refused := st[0].Refused; len(refused) != 1 || refused[0].Member != "c" {
+		t.Errorf("refused: %v", refused)
+	}
+}
+
+func TestServicesAreDecidedSeparately(t *testing.T) {
+	t.Parallel()
+	services := slices.Concat(web(lax), web(graceful), web(lax))
+	services[1].Name, services[2].Name = "slow", "held"
+	saved := decide.Initial{Known: true, Last: active("a b")}
+	d := decide.New(services, map[string]decide.Initial{"web": saved, "slow": saved, "held": saved})
+
+	_, again := d.Step(start, decide.View{
+		Members:   members("a b=failed"),
+		Overrides: map[string]decide.Overrides{"held": {Hold: "on hold"}},
+	}, true)
+	for name, want := range map[string]string{"web": "a", "slow": "a b", "held": "a b"} {
+		if got := d.Status(name).Service; got.Name != name || set(got) != want {
+			t.Errorf("%s: got %+v, want %q", name, got, want)
+		}
+	}
+	if !again.Equal(start.Add(graceful.FailedGrace)) {
+		t.Errorf("the next step is due at %v", again)
+	}
+	for _, st := range d.Known() {
+		if !st.Known || st.Gen != d.Status(st.Service.Name).Gen {
+			t.Errorf("known as %+v", st)
+		}
+	}
+	if _, ok := d.Why("unknown", "a"); ok {
+		t.Error("an unknown service is explained")
+	}
+}
+
+// A service without servers keeps its failed local ones, so that its outage stays visible.
+func TestWhichInstancesAreSaved(t *testing.T) {
+	t.Parallel()
+	for _, tt := range []struct {
+		before, members, want string
+		lost                  bool
+	}{
+		{"a b", "a b=failed", "a", false},
+		{"a", "a=failed", "a", false},
+		{"a", "x=withdrawn y=withdrawn", "a", true},
+		{"a b c d", "b=failed c=failed d=failed x=withdrawn y=withdrawn", "a b c d", true},
+		{"a", "a=left", "", false},
+		{"u.us", "u.us=failed", "", false},
+	} {
+		d := decide.New(withFailover(lax, true), nil)
+		d.Step(start, reported(tt.before, ""), true)
+		for minute, up := range []string{"a- b- c- d- u.us-", "", "", ""} {
+			d.Step(start.Add(time.Duration(minute)*time.Minute), reported(tt.members, up), true)
+		}
+
+		var names []string
+		for _, i := range d.Kept("web").Instances {
+			names = append(names, i.Server.Name)
+		}
+		if lost := d.Status("web").Lost; strings.Join(names, " ") != tt.want || lost != tt.lost {
+			t.Errorf("%+v: %v are saved, and Lost is %t", tt, names, lost)
+		}
+	}
+}

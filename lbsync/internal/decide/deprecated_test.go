@@ -57,3 +57,14 @@ func TestDrainTimeouts(t *testing.T) {
 		}
 	}
 }
+
+// A failure that the agent holds has cost no traffic, so the return is no flap.
+func TestFlapBlockIgnoresHeldMembers(t *testing.T) {
+	t.Parallel()
+	g := lax
+	g.Flap = config.Flap{HalfLife: time.Minute, Suppress: 1, Reuse: 0.5, Max: time.Hour}
+	scenario{guard: g, before: "a b", moments: []moment{
+		{members: "a b=held", want: "a b", held: "b:view"},
+		{members: "a b", want: "a b"},
+	}}.run(t)
+}

@@ -157,3 +157,53 @@ func TestFailoverWithoutSitesHasNoWarning(t *testing.T) {
 		t.Errorf("got %q", got)
 	}
 }
+
+func TestGuardsForOtherSites(t *testing.T) {
+	t.Parallel()
+	on := []setting{failsOver}
+	runScenarios(t, map[string]scenario{
+		"distrust keeps a backup that has only vanished": {with: on, before: "a u.us/9 v.us/9", moments: []moment{
+			{members: "a v.us/9=left", distrust: true, want: "a u.us/1 v.us+drain"},
+			{members: "a", want: "a"},
+			{members: "a", distrust: true, want: "a"},
+		}},
+		"distrust brings no backup back": {with: on, before: "a u.us/9", moments: []moment{
+			{members: "a", up: "a+ u.us+", want: "a"},
+			{members: "a", up: "a+ u.us+", distrust: true, want: "a"},
+		}},
+		"allow_empty lets the last site go": {with: []setting{failsOver, allowEmpty}, before: "u.us", moments: []moment{
+			{members: "u.us=left", want: "u.us+drain"},
+		}},
+		"a site with another server is believed": {with: on, before: "u.us v.us", moments: []moment{
+			{members: "u.us v.us=left", want: "u.us v.us+drain"},
+		}},
+		"the last site is believed if it drains": {with: on, before: "u.us v.us", moments: []moment{
+			{members: "u.us+drain v.us+drain", want: "u.us v.us+drain", held: "u.us:min_servers"},
+		}},
+		"the last site stays if it vanishes": {with: on, before: "u.us v.us", moments: []moment{
+			{members: "x=withdrawn", want: "u.us v.us", held: "u.us:view v.us:view"},
+		}},
+		"local members that leave are believed": {with: on, before: "a b", moments: []moment{
+			{members: "a=left b=left", want: "a b+drain", held: "a:min_servers"},
+		}},
+		"a site that has gone holds no local server": {with: on, before: "a b u.us/9", moments: []moment{
+			{members: "a b u.us/9=left", up: "a+ b+ u.us+", want: "a b u.us+drain"},
+			{members: "a=failed b=failed u.us/9=left", up: "a+ b- u.us+", want: "a u.us+drain", held: "a:min_servers"},
+		}},
+		"a switch does not wait": {with: on, waits: true, before: "a u.us/9", moments: []moment{
+			{members: "a=left u.us", want: "a+drain u.us"},
+			{members: "a=left u.us v.us", up: "a+ u.us+", want: "a+drain u.us", wake: 300 * ms},
+		}},
+	})
+}
+
+func TestSitesAreNotKeptWithoutFailover(t *testing.T) {
+	t.Parallel()
+	d := decide.New(withFailover(lax, true), nil)
+	d.Step(start, decide.View{Members: merged("u.us v.us")}, true)
+
+	st, _ := restart(t, d, web(lax)).Step(start, decide.View{}, true)
+	if got := set(st[0].Service); got != "u.us" || st[0].Failover != nil {
+		t.Errorf("got %q and the status %+v, want only the last server", got, st[0].Failover)
+	}
+}

@@ -9,6 +9,7 @@ import (
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/lbsync/internal/config"
 	"github.com/gossip/gossip/lbsync/internal/decide"
+	"github.com/gossip/gossip/lbsync/internal/instance"
 )
 
 // measured is merged with the status "held", and "down" for a held member whose instance is not held.
@@ -141,4 +142,93 @@ func TestGuardsKeepNoServerThatIsDown(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestLimitsOfHoldsByEvidence(t *testing.T) {
+	t.Parallel()
+	unmeasured := func(v *decide.View) { v.Measured = false }
+	otherPort := func(v *decide.View) { v.Members[2].Registered[0].Port = 81 }
+	whileUp := []setting{keepWhileUp}
+	runScenarios(t, map[string]scenario{
+		"a hold without probes is no evidence": {before: "a b", moments: []moment{
+			{members: "a b=held", edit: unmeasured, want: "a"},
+		}},
+		"a hold is reported only after failed_grace": {guard: graceful, before: "a b", moments: []moment{
+			{members: "a b=held", want: "a b"},
+			{at: 5 * sec, members: "a b=held", want: "a b", held: "b:view"},
+		}},
+		"holds of both kinds are sorted": {before: "a b c", moments: []moment{
+			{members: "a b=held c=failed", distrust: true, want: "a b c", held: "b:view c:view"},
+		}},
+		"an ack does not count for the next failure": {before: "a b", moments: []moment{
+			{members: "a b=held", want: "a b", held: "b:view"},
+			{members: "a b=held", ack: true, want: "a"},
+			{members: "a b=failed", want: "a"},
+			{members: "a b=held", want: "a b", held: "b:view"},
+		}},
+		"an ack that ends before the removal changes nothing": {waits: true, before: "a b", moments: []moment{
+			{members: "a b=held", want: "a b", held: "b:view"},
+			{members: "a b=held", ack: true, want: "a b"},
+			{at: sec, members: "a b=held", want: "a b", held: "b:view"},
+		}},
+		"keep_while_up keeps no member that has left": {with: whileUp, before: "a b", moments: []moment{
+			{members: "a b=left", up: "a+ b+", want: "a b+drain"},
+		}},
+		"keep_while_up brings no server back": {with: whileUp, before: "a b", moments: []moment{
+			{members: "a b=failed", up: "a+ b+", want: "a b", held: "b:keep_while_up"},
+			{members: "a b=failed", up: "a+ b-", want: "a"},
+			{members: "a b=failed", up: "a+ b+", want: "a"},
+		}},
+		"keep_while_up ignores another port of the address": {with: whileUp, before: "a b", moments: []moment{
+			{members: "a b=failed x@10.0.1.98", up: "a+ b+", edit: otherPort, want: "a b x", held: "b:keep_while_up"},
+		}},
+		"keep_while_up ignores the member's own held server": {with: whileUp, before: "a b", moments: []moment{
+			{members: "a b=held", up: "a+ b+", edit: unmeasured, want: "a b", held: "b:keep_while_up"},
+		}},
+		"keep_while_up is local": {with: []setting{keepWhileUp, failsOver}, before: "u.us v.us", moments: []moment{
+			{members: "u.us v.us=failed", up: "u.us+ v.us+", want: "u.us"},
+		}},
+		"no hold for a remote backup": {with: []setting{failsOver}, before: "a u.us/9", moments: []moment{
+			{members: "a u.us/9=held", want: "a"},
+		}},
+	})
+}
+
+func TestServersThatFailTheCheckOfTheLoadBalancer(t *testing.T) {
+	t.Parallel()
+	disputed := func(v *decide.View) {
+		v.Facts["web"].Servers["b"] = instance.Fact{Present: true, HealthKnown: true, Up: true, Down: true}
+	}
+	two := []setting{minServers(2)}
+	runScenarios(t, map[string]scenario{
+		"min_servers ends its hold": {with: two, before: "a b", moments: []moment{
+			{members: "a b=failed", up: "a+ b-", want: "a"},
+		}},
+		"but not if another load balancer reaches the server": {with: two, before: "a b", moments: []moment{
+			{members: "a b=failed", up: "a+ b-", edit: disputed, want: "a b", held: "b:min_servers"},
+		}},
+		"nor if the list of members may be wrong": {with: two, before: "a b", moments: []moment{
+			{members: "a b=left", up: "a+ b-", distrust: true, want: "a b", held: "b:min_servers"},
+		}},
+		"nor while an operator holds the service": {with: two, before: "a b", moments: []moment{
+			{members: "a b=failed", up: "a+ b-", orders: onHold, want: "a b", held: "b:operator"},
+		}},
+		"the hold of the agent stays": {before: "a b", moments: []moment{
+			{members: "a b=held", up: "a+ b-", want: "a b", held: "b:view"},
+		}},
+		"a server that only some reach is no replacement": {before: "a b", moments: []moment{
+			{members: "a=left b", up: "a+ b+", edit: disputed, want: "a b", held: "a:not_up"},
+		}},
+	})
+}
+
+// Requests for a failed server would reach the other member, so it has nothing to drain.
+func TestAddressIsTakenOver(t *testing.T) {
+	t.Parallel()
+	runScenarios(t, map[string]scenario{
+		"despite all guards": {guard: graceful, before: "a", moments: []moment{
+			{members: "a=failed x@10.0.1.97=withdrawn", up: "a+", distrust: true, want: "a+drain"},
+			{members: "a=failed x@10.0.1.97=withdrawn", up: "a+", distrust: true, want: ""},
+		}},
+	})
 }

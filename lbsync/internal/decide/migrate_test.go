@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/lbsync/internal/decide"
+	"github.com/gossip/gossip/lbsync/internal/desired"
 	"github.com/gossip/gossip/lbsync/internal/pool"
 )
 
@@ -63,5 +64,52 @@ func TestUpgradeKeepsRing(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+// Version 0.1.0 saved no members and no levels, and took draining servers off a ring at once.
+func TestStateOfTheFirstRelease(t *testing.T) {
+	t.Parallel()
+	for name, tt := range map[string]struct {
+		ring   bool
+		states []pool.State // of a, and of the backup b
+		want   string
+	}{
+		"a backup gets a level":      {true, []pool.State{pool.Active, pool.Active}, "a b/1"},
+		"a drain goes on":            {false, []pool.State{pool.Active, pool.Draining}, "a b+drain"},
+		"but not on a ring":          {true, []pool.State{pool.Active, pool.Draining}, "a"},
+		"unless that would be empty": {true, []pool.State{pool.Draining, pool.Draining}, "a+drain b+drain"},
+	} {
+		kept := active("a b")
+		kept.Instances[1].Server.Backup = true
+		for n, state := range tt.states {
+			kept.Instances[n].State = state
+			kept.Instances[n].Server.Member = ""
+		}
+		services := web(lax)
+		services[0].Spec.Ring = tt.ring
+
+		d := decide.New(services, map[string]decide.Initial{"web": {Last: kept, Known: true}})
+		got := d.Known()[0].Service
+		if a := got.Servers[0]; levels(got) != tt.want || a.Member != "a" || a.Level != 0 {
+			t.Errorf("%s: got %+v, want %q", name, got.Servers, tt.want)
+		}
+		if setting := d.Kept("web").HighWeights; setting != "" {
+			t.Errorf("%s: low weights have set high_weights to %q", name, setting)
+		}
+		if kept.Instances[0].Server.Member != "" {
+			t.Errorf("%s: the state of the caller was changed", name)
+		}
+	}
+}
+
+func TestHighWeightsAreSavedOnlyForARing(t *testing.T) {
+	t.Parallel()
+	for ring, want := range map[bool]string{true: desired.WeightsCap, false: ""} {
+		services := web(lax)
+		services[0].Spec.Ring, services[0].Spec.HighWeights = ring, desired.WeightsCap
+		if got := decide.New(services, nil).Kept("web").HighWeights; got != want {
+			t.Errorf("ring %t: got %q, want %q", ring, got, want)
+		}
 	}
 }

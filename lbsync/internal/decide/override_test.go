@@ -1,6 +1,7 @@
 package decide_test
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -84,5 +85,35 @@ func TestOverrides(t *testing.T) {
 	}
 	if st = step("a=failed", "", decide.Overrides{}); set(st.Service) != "a" || len(st.Held) != 1 || st.HeldSet != "" {
 		t.Errorf("the last one: %q, %+v; an ack of %q is offered, which would not help", set(st.Service), st.Held, st.HeldSet)
+	}
+}
+
+// An order affects only its own kind, service and target.
+func TestOverridesAreIndependent(t *testing.T) {
+	t.Parallel()
+	orders := []decide.Override{
+		{Kind: decide.Hold, Service: "web", Until: start.Add(3 * sec)},
+		{Kind: decide.Ack, Service: "web", Until: start.Add(sec)},
+		{Kind: decide.Ack, Service: "db", Until: start.Add(2 * sec)},
+		{Kind: decide.Hold, Target: "nginx/a", Until: start.Add(4 * sec)},
+		{Kind: decide.Hold, Target: "nginx/b", Until: start.Add(5 * sec)},
+	}
+	var list decide.OverrideList
+	for _, o := range orders {
+		list, _ = list.Add(o)
+	}
+	if !slices.Equal(list, orders) {
+		t.Fatalf("got %v", list)
+	}
+
+	without := func(n int) []decide.Override { return slices.Delete(slices.Clone(orders), n, n+1) }
+	if got := list.Spent("web"); !slices.Equal(got, without(1)) {
+		t.Errorf("after the ack of web was used: %v", got)
+	}
+	if got, _ := list.Resume("", "", "nginx/a"); !slices.Equal(got, without(3)) {
+		t.Errorf("after nginx/a was resumed: %v", got)
+	}
+	if services, next := list.Services(start); len(services) != 2 || !next.Equal(start.Add(sec)) {
+		t.Errorf("got %+v until %v", services, next)
 	}
 }

@@ -2,17 +2,19 @@ package decide_test
 
 import (
 	"encoding/json"
+	"fmt"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/service"
+	"github.com/gossip/gossip/lbsync/internal/config"
 	"github.com/gossip/gossip/lbsync/internal/decide"
 )
 
 // databases returns the members a, b, ... Each letter is the state of one: passing, critical, timed
-// out, draining, updating, held or failed.
+// out, draining, updating, held, failed, left, a passing backup, or a backup that is held (B).
 func databases(states string) []api.Member {
 	list := members("a b c")[:len(states)]
 	for n, state := range states {
@@ -26,6 +28,13 @@ func databases(states string) []api.Member {
 			i.Drain = true
 		case 'u':
 			i.Status, i.Drain, i.Updating = service.Critical, true, true
+		case 'b':
+			i.Priority = 1
+		case 'B':
+			i.Priority = 1
+			list[n].Status, list[n].Held = api.StatusFailed, true
+		case 'l':
+			list[n].Status = api.StatusLeft
 		case 'h', 'f':
 			list[n].Status, list[n].Held = api.StatusFailed, state == 'h'
 		}
@@ -37,25 +46,49 @@ func databases(states string) []api.Member {
 func TestChangeOfPrimary(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct{ history, ready, fenced string }{ // a step takes 20 s
-		"demoted first":           {"pc cc cp", "b", "a"},
-		"promoted first":          {"pc pp cp", "b", "a"},
-		"no successor":            {"pc cc", "", ""},
-		"only the agent stops":    {"pc hc hc", "a", ""},
-		"the agent hangs":         {"pc pp hp", "b", "a"},
-		"the host fails":          {"pc fp", "b", "a"},
-		"held, successor drains":  {"pc hc hp hd", "", "a"},
-		"slow, successor drains":  {"pc tc tp td", "", "a"},
-		"old results return":      {"pc hp pp cp", "b", "a"},
-		"back again":              {"pc cp pc", "a", "b"},
-		"twice":                   {"pcc hpc hcp", "c", "ab"},
-		"a drain keeps its time":  {"pc dp dp", "b", ""},
-		"a drain ends":            {"pc dp dp dp", "b", "a"},
-		"one bad replica":         {"pp cp", "b", ""},
-		"one of three":            {"pcc ppp cpp", "bc", ""},
-		"after an earlier repair": {"pc pp pp pp pp cp", "b", ""},
-		"overload":                {"pp pt tt tp", "b", ""},
-		"a deploy":                {"pp pu pp up up up", "b", ""},
-		"agents restart":          {"pp ph hh hc hp", "ab", ""},
+		"demoted first":              {"pc cc cp", "b", "a"},
+		"promoted first":             {"pc pp cp", "b", "a"},
+		"no successor":               {"pc cc", "", ""},
+		"only the agent stops":       {"pc hc hc", "a", ""},
+		"the agent hangs":            {"pc pp hp", "b", "a"},
+		"the host fails":             {"pc fp", "b", "a"},
+		"held, successor drains":     {"pc hc hp hd", "", "a"},
+		"slow, successor drains":     {"pc tc tp td", "", "a"},
+		"old results return":         {"pc hp pp cp", "b", "a"},
+		"back again":                 {"pc cp pc", "a", "b"},
+		"twice":                      {"pcc hpc hcp", "c", "ab"},
+		"a drain keeps its time":     {"pc dp dp", "b", ""},
+		"a drain ends":               {"pc dp dp dp", "b", "a"},
+		"one bad replica":            {"pp cp", "b", ""},
+		"one of three":               {"pcc ppp cpp", "bc", ""},
+		"after an earlier repair":    {"pc pp pp pp pp cp", "b", ""},
+		"overload":                   {"pp pt tt tp", "b", ""},
+		"a deploy":                   {"pp pu pp up up up", "b", ""},
+		"a short overlap":            {"pc pp pp pp cp", "b", "a"},
+		"a gap restarts the overlap": {"pc pp pp cc pp pp pp cp", "b", "a"},
+		"so does serving alone":      {"pc pp pp pc pp pp pp cp", "b", "a"},
+		"two others take over":       {"pcc cpp cpc", "b", ""},
+		"beside a backup":            {"pcb cpb", "bc", "a"},
+		"the primary is a backup":    {"pc bp", "ab", ""},
+		"that backup then fails":     {"pc bp cp", "b", ""},
+		"beside a held backup":       {"pcB cpB", "bc", "a"},
+		"beside a held peer":         {"pcc cph pch", "ac", ""},
+		"a standby of the last one":  {"pcc cpd ccp", "c", "a"},
+		"a held primary gets a peer": {"pf hp hc hp", "ab", ""},
+		"the first primary":          {"cc pc pc pc", "a", ""},
+		"a backup is no standby":     {"pc pb cp", "b", ""},
+		"a standby fails, returns":   {"pc pf cp", "b", "a"},
+		"a standby leaves, joins":    {"pc pl cp", "b", ""},
+		"critical while it drains":   {"pc dp cp", "b", "a"},
+		"it fails while it drains":   {"pc dp fp", "b", "a"},
+		"the old primary recovers":   {"pc cp pp", "ab", ""},
+		"then it drains":             {"pc cp pp dp", "b", ""},
+		"then it is overloaded":      {"pc cp pp tp", "b", ""},
+		"equal after a minute":       {"pc cp pp pp pp pp cp", "b", ""},
+		"a drain is cancelled":       {"pc dp pp dp dp dp", "b", ""},
+		"primary again, alone":       {"pc cp pc cc", "", "b"},
+		"a held server is a peer":    {"hp hc hc pc hc", "a", ""},
+		"agents restart":             {"pp ph hh hc hp", "ab", ""},
 	} {
 		for _, crashes := range []bool{false, true} {
 			cfg := web(graceful)
@@ -70,7 +103,12 @@ func TestChangeOfPrimary(t *testing.T) {
 					}
 					d = decide.New(cfg, map[string]decide.Initial{"web": in})
 				}
+				roles, _ := json.Marshal(d.Kept("web").Roles)
 				st, _ := d.Step(start.Add(time.Duration(n)*20*time.Second), decide.View{Members: databases(states), Measured: true}, true)
+				next, _ := json.Marshal(d.Kept("web").Roles)
+				if changed := string(next) != string(roles); n > 0 && st[0].SaveNow != changed {
+					t.Errorf("%s, step %d: SaveNow is %t for the roles %s after %s", name, n, st[0].SaveNow, next, roles)
+				}
 				if st[0].Changed || st[0].SaveNow {
 					saved, _ = json.Marshal(d.Kept("web"))
 				}
@@ -99,6 +137,121 @@ func TestOutageOutlastsTheMember(t *testing.T) {
 		}
 		if got := d.Status("web").Lost; got != want {
 			t.Errorf("%s: got %t", history, got)
+		}
+	}
+}
+
+// database returns the configuration of a TCP service.
+func database() []config.Service {
+	services := web(graceful)
+	services[0].TCP = true
+	services[0].Guard.ObeyDrains = true
+	return services
+}
+
+func TestWhichAddressesAreFenced(t *testing.T) {
+	t.Parallel()
+	for name, tt := range map[string]struct {
+		edit func(*config.Service, *decide.View) // after b has replaced a
+		want string
+	}{
+		"that of the old primary": {func(*config.Service, *decide.View) {}, "[10.0.1.97:80]"},
+		"none outside TCP mode":   {func(s *config.Service, _ *decide.View) { s.TCP = false }, "[]"},
+		"none that the new primary has taken": {
+			func(_ *config.Service, v *decide.View) { v.Members[1].Addr = v.Members[0].Addr }, "[]",
+		},
+	} {
+		services := database()
+		d := decide.New(services, nil)
+		d.Step(start, decide.View{Members: databases("pc")}, true)
+		view := decide.View{Members: databases("cp")}
+		d.Step(start, view, true)
+
+		tt.edit(&services[0], &view)
+		st, _ := restart(t, d, services).Step(start, view, true)
+		if got := fmt.Sprint(st[0].Service.Fenced); got != tt.want {
+			t.Errorf("%s: got %s, want %s", name, got, tt.want)
+		}
+	}
+}
+
+func TestGuardsAndTheOldPrimary(t *testing.T) {
+	t.Parallel()
+	tcp := []setting{func(s *config.Service) { s.TCP = true }, obeyDrains}
+	runScenarios(t, map[string]scenario{
+		"no guard keeps it": {guard: graceful, with: tcp, before: "a b=critical", moments: []moment{
+			{members: "a=failed b", distrust: true, want: "a+drain b"},
+		}},
+		"if it leaves, it waits for its successor": {with: tcp, before: "a b=critical", moments: []moment{
+			{members: "a=left b", up: "a+", want: "a b", held: "a:not_up"},
+		}},
+		"guards keep it outside TCP mode": {guard: graceful, before: "a b=critical", moments: []moment{
+			{members: "a=held b", want: "a b"},
+		}},
+		"an untrusted list forgets no standby": {guard: graceful, with: tcp, before: "a b=critical", moments: []moment{
+			{members: "a", distrust: true, want: "a"},
+			{members: "a=held b", want: "a+drain b"},
+		}},
+		"the end of an overlap needs no event": {with: tcp, before: "a b=critical", moments: []moment{
+			{members: "a b", want: "a b", wake: time.Minute},
+		}},
+		"a cancelled drain has no end": {with: tcp, before: "a b=critical", moments: []moment{
+			{members: "a+drain b", want: "a+drain b"},
+			{at: 10 * sec, members: "a b", want: "a b", wake: 70 * sec},
+		}},
+		"nor does the end of its drain": {with: tcp, before: "a b=critical", moments: []moment{
+			{members: "a+drain b", want: "a+drain b"},
+			{members: "a+drain b", want: "b", wake: 30 * sec},
+		}},
+	})
+}
+
+// The sessions of a server that an operator holds stay open.
+func TestHoldDelaysTheFence(t *testing.T) {
+	t.Parallel()
+	d := decide.New(database(), nil)
+	d.Step(start, decide.View{Members: databases("pc")}, true)
+	view := decide.View{Members: databases("cp")}
+	holdService(&view, nil)
+
+	st, _ := d.Step(start, view, true)
+	if got := st[0].Service; set(got) != "a b" || len(got.Fenced) > 0 {
+		t.Errorf("got %q, and %v fenced", set(got), got.Fenced)
+	}
+}
+
+func TestOnlyTheLastEightPrimariesAreFenced(t *testing.T) {
+	t.Parallel()
+	d := decide.New(database(), nil)
+	for primary := range 10 {
+		view := reported("a b c d e f g h i j", "")
+		for n, m := range view.Members {
+			if n != primary {
+				m.Registered[0].Status = service.Critical
+			}
+		}
+		d.Step(start, view, true)
+	}
+
+	var fenced string
+	for _, at := range d.Status("web").Service.Fenced {
+		fenced += string(rune(at.Addr().As4()[3]))
+	}
+	if fenced != "bcdefghi" {
+		t.Errorf("got %q", fenced)
+	}
+}
+
+// A load balancer can report no sessions while an earlier process of it still has some.
+func TestDrainedPrimaryIsNotFencedEarly(t *testing.T) {
+	t.Parallel()
+	d := decide.New(database(), nil)
+	d.Step(start, reported("a b=critical", ""), true)
+
+	for _, at := range []time.Duration{0, sec, 29 * sec, 30 * sec} {
+		st, _ := d.Step(start.Add(at), reported("a+drain b", ""), true)
+		if fenced := len(st[0].Service.Fenced) > 0; fenced != (at == 30*sec) {
+			t.Errorf("after %v: fenced is %t", at, fenced)
 		}
 	}
 }

@@ -86,3 +86,58 @@ func TestRemovalsWaitForServersThatServe(t *testing.T) {
 		})
 	}
 }
+
+func TestLimitsOfWaitingForOtherServers(t *testing.T) {
+	t.Parallel()
+	runScenarios(t, map[string]scenario{
+		"the wait ends with the drain timeout": {before: "a", moments: []moment{
+			{at: sec, members: "a=left x", up: "a+", want: "a x", held: "a:not_up", wake: 31 * sec},
+		}},
+		"a failed server that works waits without a limit": {before: "a b", moments: []moment{
+			{members: "a=failed b", up: "a+ b-", want: "a b", held: "a:not_up", wake: never},
+		}},
+		"a failed server that is down does not wait": {before: "a b", moments: []moment{
+			{members: "a=failed b", up: "a- b-", want: "b"},
+		}},
+		"a failed server waits only for the minimum": {before: "a b", moments: []moment{
+			{members: "a=failed b x", up: "a+ b+", want: "b x"},
+		}},
+		"an ack ends the wait": {before: "a", moments: []moment{
+			{members: "a=left x", up: "a+", want: "a x", held: "a:not_up"},
+			{members: "a=left x", up: "a+ x-", ack: true, want: "a+drain x"},
+		}},
+		"the server that is up stays, and the others go": {before: "a b", moments: []moment{
+			{members: "a=left b=left x", up: "a- b+", want: "a+drain b x", held: "b:not_up"},
+		}},
+		"a new server is expected": {before: "a b", moments: []moment{
+			{members: "a b x", up: "a+ b+", want: "a b x"},
+			{at: 29 * sec, members: "a=left b x", up: "a+ b+ x-", want: "a b x", held: "a:not_up"},
+			{at: 30 * sec, members: "a=left b x", up: "a+ b+ x-", want: "a+drain b x"},
+		}},
+		"a server that was up before is not expected": {before: "a b", moments: []moment{
+			{members: "a b x", up: "a+ b+", want: "a b x"},
+			{members: "a b x", up: "a+ b+ x+", want: "a b x"},
+			{members: "a=left b x", up: "a+ b+ x-", want: "a+drain b x"},
+		}},
+		"a new server of a failed member is not expected": {before: "a b", moments: []moment{
+			{members: "a=left b x=held", up: "a+ b+", want: "a+drain b x", held: "x:view"},
+		}},
+		"a server without a check counts as up": {guard: graceful, before: "a b c", moments: []moment{
+			{members: "a=left b c", up: "a+ c-", want: "a+drain b c"},
+			{members: "a=left b=failed c", up: "c-", want: "b c"},
+			{members: "b=failed c=left x=withdrawn", up: "c+", want: "b c+drain"},
+		}},
+		"allow_empty has nothing to wait for": {with: []setting{allowEmpty}, before: "a", moments: []moment{
+			{members: "a=left", up: "a+", want: "a+drain"},
+		}},
+		"an operator holds the removals that do not wait": {before: "a b", moments: []moment{
+			{
+				members: "a=left b=critical x", up: "a+ b+", orders: onHold,
+				want: "a b x", held: "a:not_up b:operator",
+			},
+		}},
+		"holds by two rules are sorted": {before: "a b c", moments: []moment{
+			{members: "a=left b=failed c", up: "a+ b- c-", distrust: true, want: "a b c", held: "a:not_up b:view"},
+		}},
+	})
+}

@@ -42,3 +42,33 @@ func TestAgentsStartTogether(t *testing.T) {
 		}
 	}
 }
+
+// Starting servers stay only if they work, and outnumber the other servers that work.
+func TestWhichStartingServersStay(t *testing.T) {
+	t.Parallel()
+	runScenarios(t, map[string]scenario{
+		"none if as many others serve": {before: "a b", moments: []moment{
+			{members: "a b=starting", up: "a+ b+", want: "a b+drain"},
+		}},
+		"none that is down": {before: "a b", moments: []moment{
+			{members: "a=starting b=starting", up: "a+ b-", want: "a b+drain", held: "a:not_up", wake: 30 * sec},
+		}},
+		"another server that is down does not count": {before: "a b", moments: []moment{
+			{members: "a b=starting", up: "a- b+", want: "a b", held: "b:not_up"},
+		}},
+		"nor does one of a failed member": {before: "a b", moments: []moment{
+			{members: "a=starting b=held", up: "a+ b+", want: "a b", held: "a:not_up b:view"},
+		}},
+		"nor does one that only returns to service": {before: "a b", moments: []moment{
+			{members: "a+drain b", up: "a+ b+", want: "a+drain b"},
+			{members: "a b=starting", up: "a+ b+", want: "a b", held: "b:not_up"},
+		}},
+		"an operator's hold does not list them twice": {before: "a", moments: []moment{
+			{members: "a=starting", orders: onHold, want: "a", held: "a:not_up"},
+		}},
+		"none after an ack": {before: "a b", moments: []moment{
+			{members: "a=starting b=starting", want: "a b", held: "a:not_up b:not_up"},
+			{members: "a=starting b=starting", ack: true, want: "a+drain b+drain"},
+		}},
+	})
+}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/gossip/gossip/agent/service"
 	"github.com/gossip/gossip/lbsync/internal/decide"
+	"github.com/gossip/gossip/lbsync/internal/instance"
 	"github.com/gossip/gossip/lbsync/internal/pool"
 )
 
@@ -58,6 +59,27 @@ func TestWhyOfInstances(t *testing.T) {
 		w, ok := d.Why("web", s.why)
 		if !ok || w.State != s.state || w.In != s.traffic || !strings.Contains(w.Rule, s.rule) {
 			t.Errorf("step %d: got %+v, want %s: %s", i, w, s.state, s.rule)
+		}
+	}
+}
+
+func TestWhyHasTheStateAndItsEnd(t *testing.T) {
+	t.Parallel()
+	d := decide.New(web(graceful), map[string]decide.Initial{"web": {Known: true, Last: active("a b c")}})
+	d.Step(start, decide.View{Members: members("a b=failed c=left")}, true)
+	d.Step(start, decide.View{Members: members("a b=failed c=left d")}, false)
+
+	for name, want := range map[string]decide.Why{
+		"a": {In: true, State: pool.Active, Ask: instance.Wants, Address: "10.0.1.97:80"},
+		"b": {In: true, State: pool.Suspect, Ask: instance.Failed, Address: "10.0.1.98:80", Until: start.Add(5 * sec)},
+		"c": {State: pool.Draining, Ask: instance.Left, Address: "10.0.1.99:80", Until: start.Add(30 * sec)},
+		"d": {State: pool.Pending, Ask: instance.Wants, Address: "10.0.1.100:80", Until: start.Add(300 * ms)},
+		"e": {State: "out"},
+	} {
+		w, _ := d.Why("web", name)
+		got := decide.Why{In: w.In, State: w.State, Ask: w.Ask, Address: w.Address, Until: w.Until}
+		if got != want || w.Service != "web" || w.Member != name {
+			t.Errorf("%s: got %+v, want %+v", name, w, want)
 		}
 	}
 }
