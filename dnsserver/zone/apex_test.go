@@ -31,3 +31,19 @@ func TestNSSet(t *testing.T) {
 		t.Errorf("many: got %q", got)
 	}
 }
+
+func TestNSSetFollowsItsMembers(t *testing.T) {
+	t.Parallel()
+	a, b := live("a", "10.0.0.1"), live("b", "10.0.0.2")
+	a.Nameserver, b.Nameserver = true, true
+	z := newZone(t, a, b)
+
+	tagged := *a
+	tagged.Tags = map[string]string{"dc": "eu"}
+	z = z.Update([]zone.Change{{Name: "a", Member: &tagged}, {Name: "b"}})
+	checkAnswers(t, z, map[string]string{
+		"gossip NS":     "5 NS ns-a.gossip.",
+		"ns-a.gossip A": "5 A 10.0.0.1",
+		"ns-b.gossip A": "nxdomain",
+	})
+}

@@ -77,3 +77,22 @@ func TestDeprecatedUnlabel(t *testing.T) {
 		}
 	}
 }
+
+func TestDeprecatedEqual(t *testing.T) {
+	t.Parallel()
+	sets := []*RRset{
+		nil,
+		{Type: TypePTR, Names: []string{"a"}},
+		{Type: TypePTR, Names: []string{"a"}, TTL: 1},
+		{Type: TypePTR, Names: []string{"a", "b"}},
+		{Type: TypeCNAME, Names: []string{"a"}},
+		{Type: TypeCNAME, Names: []string{"b"}},
+	}
+	for i, a := range sets {
+		for j, b := range sets {
+			if a.Equal(b) != (i == j) {
+				t.Errorf("sets %d and %d: Equal is %t", i, j, a.Equal(b))
+			}
+		}
+	}
+}

@@ -110,3 +110,20 @@ func TestApartOfSets(t *testing.T) {
 		}
 	}
 }
+
+func TestEachFieldOfAnSRVRecordMakesADifference(t *testing.T) {
+	t.Parallel()
+	target := &Host{Name: "a"}
+	old := &RRset{Type: TypeSRV, SRV: []SRV{{Target: target}}}
+	for _, rr := range []SRV{
+		{Priority: 1, Target: target},
+		{Weight: 1, Target: target},
+		{Port: 1, Target: target},
+		{Target: &Host{Name: "b"}},
+	} {
+		now := &RRset{Type: TypeSRV, SRV: []SRV{rr}}
+		if removed, added := diffRRset(old, now); !reflect.DeepEqual(removed, old) || !reflect.DeepEqual(added, now) {
+			t.Errorf("%+v: got %+v and %+v", rr, removed, added)
+		}
+	}
+}

@@ -52,6 +52,7 @@ func TestNamesWithDots(t *testing.T) {
 		"db1.example.com.node.gossip A":       first,
 		"db1.example.com.node.us.gossip A":    first,
 		"db1_x2eexample_x2ecom.node.gossip A": first,
+		"db1.example.com.node.consul A":       first,
 		"db2.example.com.node.gossip A":       "nxdomain",
 		"com.node.gossip A":                   second,
 

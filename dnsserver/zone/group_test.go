@@ -57,3 +57,53 @@ func TestSRVWeights(t *testing.T) {
 		}
 	}
 }
+
+// A limited answer is a sample, in which an address weighs as much as its instances that get traffic.
+func TestWeightsOfAddresses(t *testing.T) {
+	t.Parallel()
+	for name, tt := range map[string]struct {
+		instances []zone.Service // of one member
+		want      []uint16
+	}{
+		"weights add up":           {[]zone.Service{{Weight: 2}, {Weight: 3}}, []uint16{5}},
+		"0 means 1":                {[]zone.Service{{}, {}}, []uint16{2}},
+		"backups do not count":     {[]zone.Service{{Weight: 2}, {Weight: 3, Priority: 1}}, []uint16{2}},
+		"each address has its own": {[]zone.Service{{Weight: 2}, {Weight: 3, Address: "10.9.9.1"}}, []uint16{2, 3}},
+		"high ones keep their ratio, and none is 0": {
+			[]zone.Service{{Share: 300_000}, {Share: 100_000, Address: "10.9.9.1"}, {Address: "10.9.9.2"}},
+			[]uint16{65535, 21845, 1},
+		},
+	} {
+		for n := range tt.instances {
+			tt.instances[n].Name = "web"
+		}
+		z := configured(t, zone.Config{Answers: 1}, live("a", "10.0.0.1", tt.instances...))
+		if got := lookup(t, z, "web.service.gossip", zone.TypeA).Answer.Weights; !slices.Equal(got, tt.want) {
+			t.Errorf("%s: got %v, want %v", name, got, tt.want)
+		}
+	}
+}
+
+// An instance without traffic neither hides another one of its member, nor scales its weight.
+func TestInstancesOfOneMemberAreSelectedSeparately(t *testing.T) {
+	t.Parallel()
+	z := newZone(t, live("a", "10.0.0.1",
+		zone.Service{Name: "web", Port: 80, Weight: 60000, Critical: true},
+		zone.Service{Name: "web", Port: 81, Weight: 1},
+		zone.Service{Name: "web", Port: 82, Critical: true, Address: "10.9.9.9"},
+	))
+	checkAnswers(t, z, map[string]string{
+		"web.service.gossip A":   "0 A 10.0.0.1",
+		"web.service.gossip SRV": "0 SRV 0 256 81 a.node.gossip.",
+	})
+}
+
+func TestRepeatedTagDoesNotRaiseAWeight(t *testing.T) {
+	t.Parallel()
+	tagged := zone.Service{Name: "web", Weight: 2, Tags: []string{"v1", "eu", "V1"}}
+	z := configured(t, zone.Config{Answers: 1}, live("a", "10.0.0.1", tagged, zone.Service{Name: "web"}))
+
+	if got := lookup(t, z, "v1.web.service.gossip", zone.TypeA).Answer.Weights; !slices.Equal(got, []uint16{2}) {
+		t.Errorf("got %v", got)
+	}
+}

@@ -1,6 +1,9 @@
 package zone_test
 
 import (
+	"fmt"
+	"net/netip"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -140,6 +143,72 @@ func TestInstances(t *testing.T) {
 			if got := lookup(t, z.WithTrust(trust), name, zone.TypeA).Outcome; got != want {
 				t.Errorf("%s with trust %d: got %v, want %v", name, trust, got, want)
 			}
+		}
+	}
+}
+
+func TestAddressesOfInstances(t *testing.T) {
+	t.Parallel()
+	m := live("a", "fd00::1",
+		zone.Service{Name: "same", Port: 1, Address: "fd00::1"},
+		zone.Service{Name: "two", Port: 1, Address: "10.9.9.1"}, zone.Service{Name: "two", Port: 2, Address: "10.9.9.2"},
+		zone.Service{Name: "named", Port: 1, Address: "db.example", Resolved: addrs("10.9.9.3")},
+		zone.Service{Name: "bad", Port: 1, Address: "not a name"},
+		zone.Service{Name: "bad", Port: 2, Address: strings.Repeat("long.", 52)},
+		zone.Service{Name: "bad", Port: 3, Address: "a{b.example"},
+	)
+	m.Addrs = append(m.Addrs, netip.Addr{})
+
+	checkAnswers(t, newZone(t, m), map[string]string{
+		"a.node.gossip AAAA":      "5 AAAA fd00::1",
+		"same.service.gossip SRV": "0 SRV 0 256 1 a.node.gossip.",
+		"0a090901.addr.gossip A":  "5 A 10.9.9.1",
+		"0a090902.addr.gossip A":  "5 A 10.9.9.2",
+		"db.addr.gossip A":        "nxdomain",
+		"bad.service.gossip SRV":  "nodata",
+		"bad.service.gossip AAAA": "nodata",
+	})
+}
+
+// _tcp and _udp stand for all instances, even if some have such a tag.
+func TestTagsThatAreProtocols(t *testing.T) {
+	t.Parallel()
+	tagged := live("a", "10.0.0.1", zone.Service{Name: "dns", Port: 53, Tags: []string{"tcp", "udp"}})
+	z := newZone(t, tagged, live("b", "10.0.0.2", zone.Service{Name: "dns", Port: 53}))
+
+	// The groups of one update are stored in any order, so remove only the tags in the next one.
+	z = z.Update(adds(live("a", "10.0.0.1", zone.Service{Name: "dns", Port: 53})))
+	const both = "0 SRV 0 256 53 a.node.gossip., 0 SRV 0 256 53 b.node.gossip."
+	checkAnswers(t, z, map[string]string{"_dns._tcp.service.gossip SRV": both, "_dns._udp.service.gossip SRV": both})
+}
+
+func TestOnlyTheFirstTagsHaveNames(t *testing.T) {
+	t.Parallel()
+	s := zone.Service{Name: "web"}
+	for n := range 65 {
+		s.Tags = append(s.Tags, fmt.Sprint("t", n+1))
+	}
+	checkAnswers(t, newZone(t, live("a", "10.0.0.1", s)), map[string]string{
+		"t64.web.service.gossip A": "0 A 10.0.0.1",
+		"t65.web.service.gossip A": "nxdomain",
+	})
+}
+
+// The additional section of an SRV answer has the addresses of the instances.
+func TestAddressRecordsOfTargets(t *testing.T) {
+	t.Parallel()
+	m := live("a", "10.0.0.1",
+		zone.Service{Name: "web", Port: 80, Address: "10.9.9.9"},
+		zone.Service{Name: "web", Port: 81, Address: "fd00::9"})
+	m.Stale = true
+	records := lookup(t, newZone(t, m), "web.service.gossip", zone.TypeSRV).Answer.SRV
+
+	for want, set := range map[string]*zone.RRset{
+		"5 A 10.9.9.9":   records[0].Target.A,
+		"5 AAAA fd00::9": records[1].Target.AAAA,
+	} {
+		if got := lines(zone.Result{Answer: set}); !slices.Equal(got, []string{want}) || !set.Stale {
+			t.Errorf("got %q, stale %t; want %q, stale", got, set.Stale, want)
 		}
 	}
 }

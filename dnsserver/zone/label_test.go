@@ -33,6 +33,11 @@ func TestLabel(t *testing.T) {
 		{"_tcp", "_x5ftcp"},
 		{"a_x2e", "a_x5fx2e"}, // looks like an escape
 		{"a_x2", "a_x2"},
+		{"AZ-az-09", "az-az-09"},
+		{"a_x00", "a_x5fx00"},
+		{"a_y2e", "a_y2e"},
+		{"a_xg2", "a_xg2"},
+		{"a_x2g", "a_x2g"},
 		{"a_X2E", "a_x5fx2e"},
 		{"svc:web", "svc_x3aweb"},
 		{"é", "_xc3_xa9"},

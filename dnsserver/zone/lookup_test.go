@@ -167,6 +167,13 @@ func TestLookupOfWhatIsNoName(t *testing.T) {
 	if got := z.Lookup([]byte("\x0bweb\x00service\x06gossip\x00"), zone.TypeA); got.Outcome != zone.NXDomain {
 		t.Errorf("a zero within a label: got %v", got.Outcome)
 	}
+	if got := z.Lookup([]byte("\x0bservice\x00web\x06gossip\x00"), zone.TypeA); got.Outcome != zone.NXDomain {
+		t.Errorf("a zero between the labels of a key: got %v", got.Outcome)
+	}
+	longLabel := []byte("\x40" + strings.Repeat("a", 64) + "\x06gossip\x00")
+	if got := z.Lookup(longLabel, zone.TypeA); got.Outcome != zone.Refused {
+		t.Errorf("a label of 64 octets in the zone: got %v", got.Outcome)
+	}
 	for _, wire := range []string{"", "\x01", "\x03ab", "\x06gossip", "\x06gossip\x00\x00", "\x40" + strings.Repeat("a", 64) + "\x00",
 		"\xc0\x0c", strings.Repeat("\x01a", 127) + "\x01", strings.Repeat("\x01a", 128) + "\x00"} {
 		if got := z.Lookup([]byte(wire), zone.TypeA); got.Outcome != zone.Refused {
@@ -190,4 +197,39 @@ func FuzzLookup(f *testing.F) {
 			t.Errorf("%q: %v with %+v", wire, r.Outcome, r.Answer)
 		}
 	})
+}
+
+// While the member list may be incomplete, a negative answer is given only if more members could
+// not change it.
+func TestLookupWithoutTrust(t *testing.T) {
+	t.Parallel()
+	down := live("down", "10.0.0.2", zone.Service{Name: "web", Port: 80}, zone.Service{Name: "db", Port: 1})
+	down.Down, down.Tags = true, map[string]string{"dc": "us", "os": "bsd"}
+	up := live("up", "10.0.0.1", zone.Service{Name: "web", Port: 80})
+	up.Tags = map[string]string{"dc": "eu", "os": "bsd"}
+	z := newZone(t, down, up)
+
+	for question, want := range map[string][3]string{ // trusted, doubtful, not ready
+		"up.node.gossip A":                     {"5 A 10.0.0.1", "5 A 10.0.0.1", "unready"},
+		"up.node.gossip AAAA":                  {"nodata", "nodata", "unready"},
+		"down.node.gossip A":                   {"nodata", "unsure", "unready"},
+		"down.node.gossip TXT":                 {"nodata", "unsure", "unready"},
+		"none.node.gossip A":                   {"nxdomain", "unsure", "unready"},
+		"web.service.gossip AAAA":              {"nodata", "nodata", "unready"},
+		"db.service.gossip SRV":                {"nodata", "unsure", "unready"},
+		"us.dc.tag.gossip A":                   {"nodata", "unsure", "unready"},
+		"eu.dc.bsd.os.web.service.gossip AAAA": {"nodata", "nodata", "unready"},
+		"us.dc.bsd.os.web.service.gossip A":    {"nodata", "unsure", "unready"},
+		"us.dc.eu.dc.web.service.gossip A":     {"nxdomain", "unsure", "unready"},
+		"service.gossip A":                     {"nodata", "nodata", "unready"},
+		"status.gossip TXT":                    {"dynamic", "dynamic", "dynamic"},
+	} {
+		for n, trust := range []zone.Trust{zone.Trusted, zone.Doubtful, zone.NotReady} {
+			// An update keeps the level of trust.
+			updated := z.WithTrust(trust).Update(adds(live("new", "10.0.0.3")))
+			if got := answer(t, updated, question); got != want[n] {
+				t.Errorf("%s with trust %d: got %s, want %s", question, trust, got, want[n])
+			}
+		}
+	}
 }

@@ -3,6 +3,7 @@ package zone_test
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/gossip/gossip/dnsserver/zone"
@@ -44,6 +45,46 @@ func TestRanks(t *testing.T) {
 				t.Errorf("%s and %s: got %q, want %q", tt.a, tt.b, got, tt.want)
 			}
 			slices.Reverse(members)
+		}
+	}
+}
+
+// Address records have only the best priority that can serve. SRV records also have the backups.
+func TestRanksWithPriorities(t *testing.T) {
+	t.Parallel()
+	for _, tt := range []struct {
+		instances      string // of the members a, b, ...: steady, flapping or kept, and the priority
+		addresses, srv string
+	}{
+		{"s2 s1 s3", "b", "bac"},
+		{"f0 s1", "a", "ab"},
+		{"f0 f0 s0", "abc", "abc"},
+		{"f0 f0 s0 s0", "cd", "cd"},
+		{"f0 s1 f1", "a", "ab"},
+		{"s0 f1 f1 s1", "a", "abcd"},
+		{"k0 f0", "b", "b"},
+		{"k0 s1", "b", "b"},
+		{"k0 k1", "a", "ab"},
+		{"k2 k1", "b", "ba"},
+	} {
+		var members []*zone.Member
+		for n, word := range strings.Fields(tt.instances) {
+			members = append(members, live(string(rune('a'+n)), fmt.Sprint("10.0.0.", n), zone.Service{
+				Name: "web", Port: 80, Priority: uint16(word[1] - '0'),
+				Flapping: word[0] == 'f', Critical: word[0] == 'k', KeepCritical: true,
+			}))
+		}
+		z := configured(t, zone.Config{Order: zone.OrderNearest}, members...)
+
+		for qtype, want := range map[zone.Type]string{zone.TypeA: tt.addresses, zone.TypeSRV: tt.srv} {
+			set := lookup(t, z, "web.service.gossip", qtype).Answer
+			got := ""
+			for i := range set.Len() {
+				got += set.Member(i)
+			}
+			if got != want {
+				t.Errorf("%s, type %d: got %q, want %q", tt.instances, qtype, got, want)
+			}
 		}
 	}
 }

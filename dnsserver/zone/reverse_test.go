@@ -102,3 +102,82 @@ func TestReverse(t *testing.T) {
 		}
 	}
 }
+
+func TestReverseZonesFollowTheNameServers(t *testing.T) {
+	t.Parallel()
+	z := configured(t, zone.Config{Self: "self", Reverse: []netip.Prefix{netip.MustParsePrefix("10.0.0.0/8")}})
+	server := live("a", "192.0.2.1")
+	server.Nameserver = true
+
+	z = z.Update(adds(server))
+	checkAnswers(t, z, map[string]string{"10.in-addr.arpa NS": "0 NS ns-a.gossip."})
+
+	z = z.Update(adds(live("self", "192.0.2.2")))
+	checkAnswers(t, z, map[string]string{
+		"10.in-addr.arpa SOA": "0 SOA ns-self.gossip. hostmaster.gossip. 2 60 10 86400 0",
+	})
+}
+
+func TestZonesOfReverseNetworks(t *testing.T) {
+	t.Parallel()
+	for _, tt := range []struct{ origin, networks, want string }{
+		{"gossip", "10.1.0.0/16 10.0.0.0/8", "10.in-addr.arpa."},
+		{"gossip", "0.0.0.0/0", "in-addr.arpa."},
+		{"arpa", "10.0.0.0/8", "refused"},
+		{"1.10.in-addr.arpa", "10.0.0.0/8", "refused"},
+	} {
+		cfg := zone.Config{Origin: tt.origin}
+		for _, text := range strings.Fields(tt.networks) {
+			cfg.Reverse = append(cfg.Reverse, netip.MustParsePrefix(text))
+		}
+
+		got := "refused"
+		if z, err := zone.New(cfg); err == nil {
+			got = ""
+			for _, r := range z.All()[1:] {
+				got += r.Origin()
+			}
+		}
+		if got != tt.want {
+			t.Errorf("%+v: got %q", tt, got)
+		}
+	}
+}
+
+func TestPTRRecordsFollowTheirMembers(t *testing.T) {
+	t.Parallel()
+	cfg := zone.Config{Self: "self", Reverse: []netip.Prefix{
+		netip.MustParsePrefix("10.0.0.0/8"), netip.MustParsePrefix("192.0.2.1/32"),
+	}}
+	nameless := live(strings.Repeat("n", 64), "10.0.0.2")
+	z := configured(t, cfg, live("gone", "10.0.0.1"), nameless, live("single", "192.0.2.1"))
+
+	// The new primary changes each reverse zone.
+	z = z.Update([]zone.Change{{Name: "gone"}, {Name: "self", Member: live("self", "10.0.0.3")}})
+	checkAnswers(t, z.WithSites(zone.Sites{}), map[string]string{
+		"1.0.0.10.in-addr.arpa PTR":  "nxdomain",
+		"2.0.0.10.in-addr.arpa PTR":  "nxdomain",
+		"1.2.0.192.in-addr.arpa PTR": "0 PTR single.node.gossip.",
+
+		// Only the main zone has sites.
+		"query.10.in-addr.arpa A":          "nxdomain",
+		"web.service.us.10.in-addr.arpa A": "nxdomain",
+	})
+}
+
+func TestTrustLeavesEarlierReverseZonesAlone(t *testing.T) {
+	t.Parallel()
+	z := configured(t, zone.Config{Reverse: []netip.Prefix{netip.MustParsePrefix("10.0.0.0/8")}})
+
+	z.WithTrust(zone.Doubtful)
+	if got := z.All()[1].Trust(); got != zone.Trusted {
+		t.Errorf("got %d", got)
+	}
+}
+
+func TestReverseNameOfIPv4InIPv6Form(t *testing.T) {
+	t.Parallel()
+	if got := zone.ReverseName(netip.MustParseAddr("::ffff:10.0.0.1")); got != "1.0.0.10.in-addr.arpa." {
+		t.Errorf("got %s", got)
+	}
+}

@@ -15,3 +15,11 @@ func TestLongTagIsSplit(t *testing.T) {
 		t.Errorf("got %q", got)
 	}
 }
+
+func TestMemberOfAnAddressIsUnknownInRandomOrder(t *testing.T) {
+	t.Parallel()
+	z := newZone(t, live("a", "10.0.0.1", zone.Service{Name: "web"}))
+	if got := lookup(t, z, "web.service.gossip", zone.TypeA).Answer.Member(0); got != "" {
+		t.Errorf("got %q", got)
+	}
+}

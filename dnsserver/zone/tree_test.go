@@ -93,3 +93,33 @@ func mapDiff(old, now map[string]int) map[string][2]int {
 	}
 	return out
 }
+
+func TestTreeAtTheEndsOfLeaves(t *testing.T) {
+	t.Parallel()
+	all := map[string]int{}
+	for n := range 2*maxLeaf + 1 {
+		all[fmt.Sprintf("%03d.", n)] = 1
+	}
+	full, _ := tree[int]{}.with(sortedItems(all))
+
+	for _, leaf := range full.leaves {
+		for _, k := range []string{leaf[0].key, leaf[len(leaf)-1].key} {
+			// This decides between NODATA and NXDOMAIN for a name with names below it.
+			if _, exists, prefix := full.find([]byte(k[:3])); exists || !prefix {
+				t.Errorf("%s: exists %t, prefix %t", k[:3], exists, prefix)
+			}
+
+			e := full.edit()
+			e.delete(k)
+			if _, exists := e.get(k); exists {
+				t.Errorf("%s exists after its deletion", k)
+			}
+
+			less, _ := e.done()
+			removed, added := maps.Collect(diff(full, less)), maps.Collect(diff(less, full))
+			if !maps.Equal(removed, map[string][2]int{k: {1, 0}}) || !maps.Equal(added, map[string][2]int{k: {0, 1}}) {
+				t.Errorf("%s: the differences are %v and %v", k, removed, added)
+			}
+		}
+	}
+}

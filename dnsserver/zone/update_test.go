@@ -294,3 +294,176 @@ func TestNamesThatDifferInCase(t *testing.T) {
 		t.Errorf("none left: problems %v", p)
 	}
 }
+
+// contents returns the records of a zone as text.
+func contents(z *zone.Zone) string { return fmt.Sprint(records(z)) }
+
+// Each field of a member or instance is in some answer, so its change must not be taken for none.
+func TestEachFieldOfAMemberIsFollowed(t *testing.T) {
+	t.Parallel()
+	member := func() *zone.Member {
+		m := live("a", "10.0.0.1",
+			zone.Service{Name: "web", Port: 80, Weight: 1, Tags: []string{"v1"}},
+			zone.Service{Name: "db", Port: 1, Address: "db.example", Resolved: addrs("10.9.9.1", "fd00::1")},
+			zone.Service{Name: "sick", Port: 2, Critical: true},
+			zone.Service{Name: "own", Port: 3, Address: "10.9.9.2"},
+		)
+		m.Tags = map[string]string{"dc": "eu"}
+		return m
+	}
+	steady := live("b", "10.0.0.2", zone.Service{Name: "web", Port: 80})
+
+	for name, edit := range map[string]func(*zone.Member){
+		"name":                      func(m *zone.Member) { m.Services[0].Name = "www" },
+		"address":                   func(m *zone.Member) { m.Services[0].Address = "10.9.9.3" },
+		"port":                      func(m *zone.Member) { m.Services[0].Port = 0 },
+		"weight":                    func(m *zone.Member) { m.Services[0].Weight = 2 },
+		"share":                     func(m *zone.Member) { m.Services[0].Share = 100_000 },
+		"priority":                  func(m *zone.Member) { m.Services[0].Priority = 1 },
+		"critical":                  func(m *zone.Member) { m.Services[0].Critical = true },
+		"drain":                     func(m *zone.Member) { m.Services[0].Drain = true },
+		"flapping":                  func(m *zone.Member) { m.Services[0].Flapping = true },
+		"tags":                      func(m *zone.Member) { m.Services[0].Tags = []string{"v2"} },
+		"resolved IPv4":             func(m *zone.Member) { m.Services[1].Resolved = addrs("10.9.9.4", "fd00::1") },
+		"resolved IPv6":             func(m *zone.Member) { m.Services[1].Resolved = addrs("10.9.9.1", "fd00::2") },
+		"keep critical":             func(m *zone.Member) { m.Services[2].KeepCritical = true },
+		"drain with an own address": func(m *zone.Member) { m.Services[3].Drain = true },
+		"one service less":          func(m *zone.Member) { m.Services = m.Services[:3] },
+		"member: IPv6":              func(m *zone.Member) { m.Addrs = addrs("10.0.0.1", "fd00::a") },
+		"member: flapping":          func(m *zone.Member) { m.Flapping = true },
+		"member: stale":             func(m *zone.Member) { m.Stale = true },
+		"member: down":              func(m *zone.Member) { m.Down = true },
+	} {
+		changed := member()
+		edit(changed)
+		before, want := newZone(t, member(), steady), newZone(t, changed, steady)
+		if contents(before) == contents(want) {
+			t.Errorf("%s: no record shows it", name)
+		}
+
+		after := before.Update(adds(changed))
+		if got := contents(after); got != contents(want) {
+			t.Errorf("%s:\ngot  %s\nwant %s", name, got, contents(want))
+		}
+		if got := contents(after.Update(adds(member()))); got != contents(before) {
+			t.Errorf("%s, undone:\ngot  %s\nwant %s", name, got, contents(before))
+		}
+	}
+}
+
+// Each history must end with the zone that its last members give at once.
+func TestUpdatesThatDependOnEarlierOnes(t *testing.T) {
+	t.Parallel()
+	web := zone.Service{Name: "web", Port: 80}
+	otherPort := zone.Service{Name: "web", Port: 81}
+	critical := zone.Service{Name: "web", Port: 80, Critical: true}
+	elsewhere := zone.Service{Name: "web", Port: 80, Address: "10.9.9.9"}
+	v1, v2 := web, web
+	v1.Tags, v2.Tags = []string{"v1"}, []string{"v2"}
+	drained := func(s zone.Service) zone.Service {
+		s.Drain = true
+		return s
+	}
+	a := func(services ...zone.Service) *zone.Member { return live("a", "10.0.0.1", services...) }
+	capital := func(services ...zone.Service) *zone.Member { return live("A", "10.0.0.2", services...) }
+	leaving, down := a(web), a(web)
+	leaving.Live, down.Down = false, true
+	leaving.Addrs, leaving.Tags = nil, map[string]string{"dc": "eu"}
+	down.Tags = leaving.Tags
+	nameless := strings.Repeat("n", 64)
+
+	for name, history := range map[string][][]*zone.Member{
+		"an instance becomes like another": {
+			{a(web), live("b", "10.0.0.2", otherPort)}, {live("b", "10.0.0.2", web)},
+		},
+		"a leaving member goes down":     {{leaving}, {down}},
+		"two tags exchange their states": {{a(v1, drained(v2))}, {a(drained(v1), v2)}},
+		"a member without a label fails a check": {
+			{live(nameless, "10.0.0.1", web)}, {live(nameless, "10.0.0.1", critical)},
+		},
+		"it fails a check before it loses its label": {{capital(web)}, {capital(critical)}, {a()}},
+		"a member loses its label":                   {{capital(elsewhere)}, {a()}},
+	} {
+		z := newZone(t)
+		for n, members := range history {
+			z = z.Update(adds(members...))
+			if got, want := contents(z), contents(newZone(t, latest(history[:n+1])...)); got != want {
+				t.Errorf("%s, step %d:\ngot  %s\nwant %s", name, n, got, want)
+			}
+		}
+	}
+}
+
+// latest returns the last version of each member, ordered by name.
+func latest(history [][]*zone.Member) []*zone.Member {
+	byName := map[string]*zone.Member{}
+	for _, m := range slices.Concat(history...) {
+		byName[m.Name] = m
+	}
+	return slices.SortedFunc(maps.Values(byName), func(a, b *zone.Member) int { return strings.Compare(a.Name, b.Name) })
+}
+
+// A member that takes over a label must not return to the state that it had when it lost the label.
+func TestStateChangeDuringALabelConflict(t *testing.T) {
+	t.Parallel()
+	z := newZone(t, live("a", "10.0.0.1"), live("A", "10.0.0.2", zone.Service{Name: "web"}))
+	z = z.Update(adds(live("A", "10.0.0.2", zone.Service{Name: "web", Critical: true})))
+
+	// The second time shows that the first has not changed the earlier generation.
+	for range 2 {
+		checkAnswers(t, z.Update([]zone.Change{{Name: "a"}}), map[string]string{
+			"a.node.gossip A":      "5 A 10.0.0.2",
+			"web.service.gossip A": "nodata",
+		})
+	}
+}
+
+func TestLabelConflictLeavesNoTrace(t *testing.T) {
+	t.Parallel()
+	steady := live("b", "10.0.0.3", zone.Service{Name: "web", Port: 80})
+	for name, edit := range map[string]func(*zone.Member){
+		"tags":        func(m *zone.Member) { m.Tags = map[string]string{"dc": "eu"} },
+		"name server": func(m *zone.Member) { m.Nameserver = true },
+		"leaving":     func(m *zone.Member) { m.Live = false },
+		"down":        func(m *zone.Member) { m.Down, m.Tags = true, map[string]string{"dc": "eu"} },
+		"flapping":    func(m *zone.Member) { m.Flapping = true },
+		"stale":       func(m *zone.Member) { m.Stale = true },
+	} {
+		m := live("A", "10.0.0.2", zone.Service{Name: "web", Port: 80})
+		edit(m)
+		before := newZone(t, m, steady)
+
+		after := before.Update(adds(live("a", "10.0.0.1"))).Update([]zone.Change{{Name: "a"}})
+		if got, want := contents(after), contents(before); got != want {
+			t.Errorf("%s:\ngot  %s\nwant %s", name, got, want)
+		}
+	}
+}
+
+// Being stale only shortens a TTL. It also applies to the own addresses of instances.
+func TestTTLOfStaleRecords(t *testing.T) {
+	t.Parallel()
+	m := live("a", "10.0.0.1",
+		zone.Service{Name: "web", Address: "10.9.9.9"}, zone.Service{Name: "web", Address: "fd00::9"})
+	m.Addrs, m.Stale = addrs("10.0.0.1", "fd00::1"), true
+
+	for ttl, want := range map[time.Duration]string{time.Second: "1", time.Minute: "5"} {
+		checkAnswers(t, configured(t, zone.Config{NodeTTL: ttl, ServiceTTL: ttl}, m), map[string]string{
+			"a.node.gossip AAAA":     want + " AAAA fd00::1 (stale)",
+			"a.node.gossip A":        want + " A 10.0.0.1 (stale)",
+			"web.service.gossip A":   want + " A 10.9.9.9 (stale)",
+			"0a090909.addr.gossip A": want + " A 10.9.9.9 (stale)",
+		})
+	}
+}
+
+func TestStayingDownIsNoChange(t *testing.T) {
+	t.Parallel()
+	m := live("a", "10.0.0.1", zone.Service{Name: "web", Port: 80})
+	m.Down, m.Stale = true, true
+
+	z := newZone(t, m)
+	if next := z.Update(adds(m)); next != z {
+		t.Errorf("the serial grew to %d", next.Serial())
+	}
+}

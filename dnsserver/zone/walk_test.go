@@ -141,3 +141,35 @@ func TestDiffRecords(t *testing.T) {
 		}
 	}
 }
+
+// An incremental transfer needs each type that differs, also if it has only lost or gained records.
+func TestDiffOfSeveralTypes(t *testing.T) {
+	t.Parallel()
+	before := live("a", "10.0.0.1")
+	before.Tags = map[string]string{"dc": "eu", "os": "bsd"}
+	after := live("a", "fd00::1")
+	after.Tags = map[string]string{"dc": "us", "os": "bsd"}
+	after.Nameserver = true
+	after.Services = []zone.Service{{Name: "web", Port: 80}}
+	z := newZone(t, before, live("b", "10.0.0.2", zone.Service{Name: "db", Port: 1}))
+
+	got := map[string]string{}
+	for d := range zone.Diff(z, z.Update(adds(after))) {
+		for removed, added := range d.RRsets() {
+			got[d.Owner] += fmt.Sprintf("-%s+%s", lines(zone.Result{Answer: removed}), lines(zone.Result{Answer: added}))
+		}
+		if d.Owner == "web.service.gossip." && (d.Old.Exists() || !d.New.Exists()) {
+			t.Errorf("%s is not new", d.Owner)
+		}
+	}
+
+	for owner, want := range map[string]string{
+		"gossip.":                        "-[5 NS ns.gossip.]+[5 NS ns-a.gossip.]",
+		"a.node.gossip.":                 `-[5 A 10.0.0.1]+[]-[5 TXT ["dc=eu"]]+[5 TXT ["dc=us"]]-[]+[5 AAAA fd00::1]`,
+		"_services._dns-sd._udp.gossip.": "-[]+[0 PTR _web._tcp.gossip.]",
+	} {
+		if got[owner] != want {
+			t.Errorf("%s:\ngot  %s\nwant %s", owner, got[owner], want)
+		}
+	}
+}

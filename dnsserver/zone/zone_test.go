@@ -1,8 +1,11 @@
 package zone_test
 
 import (
+	"cmp"
 	"fmt"
 	"net/netip"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -19,6 +22,22 @@ func newZone(t testing.TB, members ...*zone.Member) *zone.Zone {
 		t.Fatal(err)
 	}
 	return z.Update(adds(members...))
+}
+
+// configured returns the zone "gossip." with these settings and members.
+func configured(t testing.TB, cfg zone.Config, members ...*zone.Member) *zone.Zone {
+	t.Helper()
+	cfg.Origin = cmp.Or(cfg.Origin, "gossip.")
+	z, err := zone.New(cfg)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return z.Update(adds(members...))
+}
+
+// live returns a live member with one address.
+func live(name, addr string, services ...zone.Service) *zone.Member {
+	return &zone.Member{Name: name, Addrs: addrs(addr), Live: true, Services: services}
 }
 
 func adds(members ...*zone.Member) []zone.Change {
@@ -97,6 +116,32 @@ func lookup(t testing.TB, z *zone.Zone, name string, qtype zone.Type) zone.Resul
 	return z.Lookup(wire, qtype)
 }
 
+// answer returns the records for a question such as "a.node.gossip A", or else the outcome.
+func answer(t testing.TB, z *zone.Zone, question string) string {
+	t.Helper()
+	name, qtype, _ := strings.Cut(question, " ")
+	r := lookup(t, z, name, types[qtype])
+	if r.Answer == nil {
+		return r.Outcome.String()
+	}
+
+	text := strings.Join(lines(r), ", ")
+	if r.Answer.Stale {
+		text += " (stale)"
+	}
+	return text
+}
+
+// checkAnswers compares the result of answer for each question.
+func checkAnswers(t *testing.T, z *zone.Zone, want map[string]string) {
+	t.Helper()
+	for question, want := range want {
+		if got := answer(t, z, question); got != want {
+			t.Errorf("%s:\ngot  %s\nwant %s", question, got, want)
+		}
+	}
+}
+
 var types = map[string]zone.Type{"A": 1, "NS": 2, "CNAME": 5, "SOA": 6, "MX": 15, "PTR": 12, "TXT": 16, "AAAA": 28, "SRV": 33, "ANY": 255}
 
 func TestNewer(t *testing.T) {
@@ -117,6 +162,36 @@ func TestNewer(t *testing.T) {
 	} {
 		if got := zone.Newer(tt.a, tt.b); got != tt.want {
 			t.Errorf("Newer(%d, %d) = %v", tt.a, tt.b, got)
+		}
+	}
+}
+
+// A secondary ignores a zone whose serial is not after its own.
+func TestAdvanceMovesOnlyOneSerial(t *testing.T) {
+	t.Parallel()
+	const ten, eleven = "10.in-addr.arpa.", "11.in-addr.arpa."
+	z := configured(t, zone.Config{Serial: 100, Reverse: []netip.Prefix{netip.MustParsePrefix("10.0.0.0/7")}})
+	for _, tt := range []struct {
+		origin string
+		past   uint32
+		want   []uint32
+	}{
+		{"gossip.", 99, []uint32{100, 100, 100}},
+		{"gossip.", 100, []uint32{101, 100, 100}},
+		{ten, 500, []uint32{100, 501, 100}},
+		{eleven, 500, []uint32{100, 100, 501}},
+		{eleven, 99, []uint32{100, 100, 100}},
+		{"other.", 500, []uint32{100, 100, 100}},
+	} {
+		next := z.Advance(tt.origin, tt.past)
+
+		var got []uint32
+		for _, one := range next.All() {
+			got = append(got, lookup(t, next, one.Origin(), zone.TypeSOA).Answer.SOA.Serial)
+		}
+		unchanged := slices.Max(tt.want) == 100
+		if !slices.Equal(got, tt.want) || (next == z) != unchanged {
+			t.Errorf("%+v: got %v; the same zone: %t", tt, got, next == z)
 		}
 	}
 }
