@@ -123,3 +123,14 @@ func TestTreeAtTheEndsOfLeaves(t *testing.T) {
 		}
 	}
 }
+
+func TestDiffWithAnEmptyTree(t *testing.T) {
+	t.Parallel()
+	var empty tree[int]
+	one, _ := empty.with([]item[int]{{"a", 1}})
+
+	added, removed := maps.Collect(diff(empty, one)), maps.Collect(diff(one, empty))
+	if added["a"] != [2]int{0, 1} || removed["a"] != [2]int{1, 0} {
+		t.Errorf("got %v and %v", added, removed)
+	}
+}

@@ -171,6 +171,10 @@ func TestGuardsForOtherSites(t *testing.T) {
 			{members: "a", up: "a+ u.us+", want: "a"},
 			{members: "a", up: "a+ u.us+", distrust: true, want: "a"},
 		}},
+		"a hold brings no backup back": {with: on, before: "a u.us/9", moments: []moment{
+			{members: "a", up: "a+ u.us+", want: "a"},
+			{members: "a", up: "a+ u.us+", orders: onHold, want: "a"},
+		}},
 		"allow_empty lets the last site go": {with: []setting{failsOver, allowEmpty}, before: "u.us", moments: []moment{
 			{members: "u.us=left", want: "u.us+drain"},
 		}},

@@ -3,6 +3,7 @@ package decide_test
 import (
 	"encoding/json"
 	"fmt"
+	"net/netip"
 	"strings"
 	"testing"
 	"time"
@@ -253,5 +254,27 @@ func TestDrainedPrimaryIsNotFencedEarly(t *testing.T) {
 		if fenced := len(st[0].Service.Fenced) > 0; fenced != (at == 30*sec) {
 			t.Errorf("after %v: fenced is %t", at, fenced)
 		}
+	}
+}
+
+func TestRemovedServerDoesNotLiftTheFence(t *testing.T) {
+	t.Parallel()
+	d := decide.New(database(), nil)
+	step := func(members string) []netip.AddrPort {
+		st, _ := d.Step(start, reported(members, "a+ b+ x+"), true)
+		return st[0].Service.Fenced
+	}
+	step("a b=critical")
+	step("a=critical b")
+
+	if got := step("a=critical b x@10.0.1.97"); len(got) > 0 {
+		t.Errorf("while x has the address of the old primary: %v are fenced", got)
+	}
+	if got := step("a=critical b"); len(got) > 0 {
+		t.Errorf("during the failed_grace of x: %v are fenced", got)
+	}
+	d.Step(start.Add(graceful.FailedGrace), reported("a=critical b", "a+ b+ x-"), true)
+	if got := d.Status("web").Service.Fenced; len(got) != 1 {
+		t.Errorf("after x was removed: %v are fenced", got)
 	}
 }
