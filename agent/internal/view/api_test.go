@@ -46,3 +46,36 @@ func TestHoldsOfOtherReaders(t *testing.T) {
 		t.Error("other sites get a member that is held without evidence")
 	}
 }
+
+func TestEmptyFieldsStayEmptyOverRPC(t *testing.T) {
+	t.Parallel()
+	for status := StatusAlive; status <= StatusFailed; status++ {
+		m := ToAPI(&Member{Status: status}, Mark{})
+		got, mark := FromAPI(&m)
+		if !reflect.DeepEqual(got, &Member{Status: status, Tags: map[string]string{}}) || mark != (Mark{}) {
+			t.Errorf("%v: got %+v, %+v", status, got, mark)
+		}
+	}
+}
+
+// A reader would keep a member whose change is not found.
+func TestEachChangeOfAMemberIsFound(t *testing.T) {
+	t.Parallel()
+	pair := map[string]string{"k": "v"}
+	members := []Member{
+		{}, {Name: "a"}, {Addr: netip.IPv6Loopback()}, {Port: 1}, {Site: "us"}, {Status: StatusAlive},
+		{Tags: pair}, {Registered: []service.Instance{{}}},
+		{ProtocolMin: 1}, {ProtocolMax: 1}, {ProtocolCur: 1}, {DelegateMin: 1}, {DelegateMax: 1}, {DelegateCur: 1},
+		{External: &External{}}, {External: &External{ID: "a"}}, {External: &External{Address: "a"}},
+		{External: &External{TaggedAddresses: pair}}, {External: &External{Meta: pair}},
+		{External: &External{Definitions: pair}},
+		{Own: &service.Instance{}}, {Own: &service.Instance{Drain: true}},
+	}
+	for i, a := range members {
+		for j, b := range members {
+			if same := a.Equal(&b) && a.SameChecks(&b); same != (i == j) {
+				t.Errorf("%+v and %+v: got %t", a, b, same)
+			}
+		}
+	}
+}

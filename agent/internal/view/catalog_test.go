@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/gossip/gossip/agent/internal/view"
 	"github.com/gossip/gossip/agent/service"
@@ -76,6 +77,73 @@ func TestTagsFollowTheirNode(t *testing.T) {
 		}
 		if got != want {
 			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
+
+// The results of checks would never change on a member that does not maintain them.
+func TestOnlyMaintainedServicesCount(t *testing.T) {
+	t.Parallel()
+	st := view.NewStore("a")
+	runs := func(version uint8) func() {
+		return func() { st.Publish([]*view.Member{{Name: "a", DelegateMax: version}}) }
+	}
+	st.SetUnmaintained("other", true)
+	st.Register(map[string][]service.Instance{"a": {{ID: "web"}}, "other": {{ID: "web"}}})
+	for _, step := range []struct {
+		name string
+		do   func()
+		want int
+	}{
+		{"an unknown version", runs(0), 1},
+		{"Serf", runs(5), 0},
+		{"gossip", runs(6), 1},
+		{"unmaintained", func() { st.SetUnmaintained("a", true) }, 0},
+		{"another is maintained", func() { st.SetUnmaintained("other", false); runs(6)() }, 0},
+		{"maintained", func() { st.SetUnmaintained("a", false) }, 1},
+	} {
+		step.do()
+		if got := st.Load().Members[0].Registered; len(got) != step.want {
+			t.Errorf("%s: got %+v", step.name, got)
+		}
+	}
+}
+
+func TestServicesOfTagsGetTheStateOfTheirNode(t *testing.T) {
+	t.Parallel()
+	type instance = service.Instance
+	since := time.Unix(1, 0)
+	for _, tt := range []struct {
+		tag        string
+		node, want instance
+	}{
+		{
+			"80",
+			instance{Status: service.Passing, Drain: true},
+			instance{Status: service.Passing, Drain: true},
+		},
+		{
+			"80,drain",
+			instance{Status: service.Critical, Since: since, Output: "full"},
+			instance{Status: service.Critical, Since: since, Output: "full", Drain: true},
+		},
+		{
+			"80",
+			instance{Status: service.Maintenance, MaintenanceCode: service.AwaitsHandlers},
+			instance{
+				Status: service.Maintenance, MaintenanceCode: service.AwaitsHandlers,
+				Results: &service.Results{NodeMaintenance: true},
+			},
+		},
+	} {
+		st := view.NewStore("a")
+		st.Register(map[string][]instance{"a": {tt.node}})
+		snap := st.Publish([]*view.Member{{Name: "a", Tags: map[string]string{"svc:web": tt.tag}}})
+
+		want := tt.want
+		want.ID, want.Name, want.Port, want.Weight = "web", "web", 80, service.DefaultWeight
+		if got, _ := snap.Members[0].Instances(); len(got) != 1 || !got[0].Equal(want) {
+			t.Errorf("got %+v, want %+v", got, want)
 		}
 	}
 }

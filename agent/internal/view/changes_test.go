@@ -43,3 +43,22 @@ func TestChanges(t *testing.T) {
 		}
 	}
 }
+
+func TestNodeChangesYieldEachChangedRecordOrMarkOnce(t *testing.T) {
+	t.Parallel()
+	a, b, same := &Member{Name: "a"}, &Member{Name: "b"}, &Member{Name: "same"}
+	old := &Snapshot{Members: []*Member{a, b, {Name: "both"}, {Name: "record"}, same}}
+	held := Mark{Held: true}
+	next := &Snapshot{
+		Members: []*Member{a, b, {Name: "both"}, {Name: "record"}, same},
+		Marks:   NewMarks(map[string]Mark{"a": held, "b": held, "both": held, "unlisted": held}),
+	}
+
+	var got []string
+	for _, is := range NodeChanges(old, next) {
+		got = append(got, is.Name)
+	}
+	if fmt.Sprint(got) != "[both record a b]" {
+		t.Errorf("got %v", got)
+	}
+}

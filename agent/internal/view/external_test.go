@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/gossip/gossip/agent/service"
 )
 
 func TestExternalNodes(t *testing.T) {
@@ -72,5 +74,24 @@ func TestPublishNodesAfterRandomChanges(t *testing.T) {
 					percentExternal, step, changed, len(snap.Members), len(snap.Nodes()), len(members), len(nodes))
 			}
 		}
+	}
+}
+
+func TestChangedExternalNodeReplacesTheOldOne(t *testing.T) {
+	t.Parallel()
+	st := NewStore("a")
+	st.Publish([]*Member{{Name: "a"}})
+	for _, node := range []*Member{
+		{Name: "x", External: &External{Address: "old"}},
+		{Name: "x", External: &External{Address: "new"}},
+		{Name: "x", External: &External{Address: "new"}, Own: &service.Instance{Status: service.Critical}},
+	} {
+		st.SetExternal(map[string]*Member{"x": node})
+		if got, _ := st.Load().Node("x"); got != node || len(st.Load().Nodes()) != 2 {
+			t.Errorf("got %+v, want %+v", got, node)
+		}
+	}
+	if got, ok := st.Load().Node("b"); ok {
+		t.Errorf("an unknown name: got %+v", got)
 	}
 }

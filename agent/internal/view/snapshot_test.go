@@ -29,6 +29,10 @@ func TestReassess(t *testing.T) {
 		func() { j.Confidence.Synced = true },
 		func() { j.Confidence.Isolated = true },
 		func() { j.Confidence.Evidence = "silence" },
+		func() { j.Confidence.Lapsed = true },
+		func() { j.Confidence.Remaining = true },
+		func() { j.Confidence.Stale = true },
+		func() { j.Confidence.Await(view.WaitSpace, "full") },
 		func() { j.Marks = view.NewMarks(map[string]view.Mark{"a": {Suppressed: true}}) },
 		func() { j.Marks = view.Marks{} },
 	} {
@@ -45,6 +49,27 @@ func TestReassess(t *testing.T) {
 			t.Error("suppression differs from the assessment")
 		}
 		<-newer
+	}
+}
+
+func TestReviewAddsWaitsToEachSnapshot(t *testing.T) {
+	t.Parallel()
+	st := view.NewStore("local")
+	st.SetAssessor(&assessor{})
+	st.SetReview(func(_ []*view.Member, c *view.Confidence) { c.Await(view.WaitComparison, "differs") })
+	if c := st.Publish([]*view.Member{{Name: "a"}}).Confidence; !c.Isolated {
+		t.Errorf("got %+v", c)
+	}
+}
+
+func TestOnlyAMemberWithoutAVersionThatIsNotAliveIsRestored(t *testing.T) {
+	t.Parallel()
+	for i, m := range []*view.Member{
+		{Status: view.StatusFailed}, {Status: view.StatusFailed, DelegateMax: 5}, {Status: view.StatusAlive},
+	} {
+		if m.Restored() != (i == 0) {
+			t.Errorf("%+v: got %t", m, m.Restored())
+		}
 	}
 }
 

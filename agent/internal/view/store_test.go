@@ -102,3 +102,15 @@ func TestUnreadChangesDoNotCopyTheMembers(t *testing.T) { //nolint:paralleltest 
 		t.Errorf("a change allocates %d bytes", each)
 	}
 }
+
+// The assessor decides by the roster which instances of a failed member are held.
+func TestRosterHasTheInstancesOfFailedMembers(t *testing.T) {
+	t.Parallel()
+	st, failed := view.NewStore("a"), &view.Member{Name: "b", Status: view.StatusFailed}
+	st.Publish([]*view.Member{failed})
+	st.Register(withPort(failed, 1))
+	st.Register(withPort(failed, 2))
+	if got := st.Roster().Members[0].Registered; got[0].Port != 2 {
+		t.Errorf("got %+v", got)
+	}
+}
