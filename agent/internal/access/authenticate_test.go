@@ -263,3 +263,14 @@ func TestUnknownLocalUserIsUnprivileged(t *testing.T) {
 		}
 	}
 }
+
+func TestAgentWithoutTokensReportsThatItIgnoresOne(t *testing.T) {
+	t.Parallel()
+	g := newGuard(t, Config{Default: Write})
+	for token, ignored := range map[string]bool{"": false, "any": true} {
+		want := Caller{Name: Anonymous, Level: Write, TokenIgnored: ignored}
+		if got := g.Caller(Client{Token: token, Local: true}); got != want {
+			t.Errorf("%q: got %+v, want %+v", token, got, want)
+		}
+	}
+}

@@ -231,7 +231,11 @@ func TestRemovedTokenEndsItsConnectionAfterOthersHaveClosed(t *testing.T) {
 		withToken := Client{Token: secrets["a"]}
 		shortConnections := func() {
 			for _, client := range []Client{{Local: true}, withToken} {
-				stop := g.Watch(client, g.Caller(client), func() { t.Error("a closed connection is watched") })
+				stop := g.Watch(
+					client,
+					g.Caller(client),
+					func() { t.Error("a closed connection is watched") },
+				)
 				stop()
 				stop()
 			}

@@ -154,8 +154,9 @@ func TestHealthCheckWithoutATokenMayOnlyRead(t *testing.T) {
 		{access.Operate, "GET", []string{fromCheck, fromScopedCheck}, "refused"},
 		{access.Operate, "GET", []string{fromCheck, withSecret}, "operate"},
 		{access.Operate, "PUT", []string{fromCheck, fromScopedCheck, withSecret}, "operate"},
+		{access.Operate, "PUT", []string{fromCheck, "X-Consul-Token: local"}, "refused"},
 	} {
-		d := newDirect(t, access.Config{Default: tt.local, Secret: "secret"})
+		d := newDirect(t, access.Config{Default: tt.local, Secret: "secret", LocalToken: "local"})
 		if got := d.level(request(t, tt.method, "/v1/x", tt.headers...)); got != tt.want {
 			t.Errorf("%+v: got %s", tt, got)
 		}
@@ -270,7 +271,12 @@ func TestOnlyACompleteBodyWithinItsLimitReachesTheHandler(t *testing.T) {
 func TestHandlerOfTheLongestPrefixAnswers(t *testing.T) {
 	t.Parallel()
 	want := &spy{}
-	s := New(Config{Handlers: map[string]Handler{"/": echo{}, "/v1/": echo{}, "/v1/a": want, "/v1/ab/": echo{}}})
+	s := New(Config{Handlers: map[string]Handler{
+		"/":       echo{},
+		"/v1/":    echo{},
+		"/v1/a":   want,
+		"/v1/ab/": echo{},
+	}})
 	for range 100 { // the server reads the prefixes in a random order
 		if got := s.handler("/v1/ab"); got != want {
 			t.Fatalf("got %T", got)

@@ -143,7 +143,14 @@ func TestOnlyTheLastInstancesOfAMemberAreHeld(t *testing.T) {
 	draining := passing("draining", 81)
 	draining.Drain = true
 	local := member(0, view.StatusAlive, passing("WEB", 80))
-	failed := member(1, view.StatusFailed, passing("Web", 80), passing("db", 5432), draining, passing("noport", 0))
+	failed := member(
+		1,
+		view.StatusFailed,
+		passing("Web", 80),
+		passing("db", 5432),
+		draining,
+		passing("noport", 0),
+	)
 	down := view.NewIDs([]string{"Web", "draining", "noport"})
 
 	l := newLastHolds()

@@ -54,7 +54,11 @@ func TestJudge(t *testing.T) {
 		{name: "no port to probe", lost: list{instance("web", 0)}, survivor: web, want: &trust.Verdict{}},
 		{name: "critical is not probed", lost: list{instance("web", untested, critical)}, want: held},
 		{name: "silent beside one that accepts",
-			lost: list{instance("web", accepts, id("a")), instance("web", accepts, id("b"), kept), instance("web", silent)},
+			lost: list{
+				instance("web", accepts, id("a")),
+				instance("web", accepts, id("b"), kept),
+				instance("web", silent),
+			},
 			want: &trust.Verdict{Held: true, Down: "web", Reached: "a\nb"}},
 		{name: "silent beside a critical one that accepts",
 			lost: list{instance("web", accepts, id("a"), kept), instance("web", silent)},

@@ -82,7 +82,10 @@ func TestIsolated(t *testing.T) {
 			w.list(member(1, view.StatusFailed), member(2, view.StatusFailed))
 		}, false, ""},
 		{"the host of a restored member refuses right after the join", 3, func(w *world) {
-			w.t.Restore(w.now, []trust.Known{{Name: name(9), Addr: addr(9), Lost: w.now, Until: w.now.Add(time.Hour)}})
+			w.t.Restore(
+				w.now,
+				[]trust.Known{{Name: name(9), Addr: addr(9), Lost: w.now, Until: w.now.Add(time.Hour)}},
+			)
 			w.pass(quiet/2, false)
 			w.refuse(9, 9)
 			w.pass(quiet/2, false)
@@ -219,12 +222,20 @@ func TestWhichRefusalsExplainALossOfMostMembers(t *testing.T) {
 		before, after func(*world)
 		isolated      bool
 	}{
-		"all refuse afterwards":     {nothing, allRefuse, false},
-		"two refuse":                {nothing, func(w *world) { w.refuse(2, 3) }, false},
-		"one refuses":               {nothing, func(w *world) { w.refuse(2, 2) }, true},
-		"they refused a minute ago": {func(w *world) { allRefuse(w); w.pass(time.Minute, true) }, nothing, false},
-		"they refused earlier":      {func(w *world) { allRefuse(w); w.pass(61*time.Second, true) }, nothing, true},
-		"they were heard since":     {allRefuse, allAreHeard, true},
+		"all refuse afterwards": {nothing, allRefuse, false},
+		"two refuse":            {nothing, func(w *world) { w.refuse(2, 3) }, false},
+		"one refuses":           {nothing, func(w *world) { w.refuse(2, 2) }, true},
+		"they refused a minute ago": {
+			func(w *world) { allRefuse(w); w.pass(time.Minute, true) },
+			nothing,
+			false,
+		},
+		"they refused earlier": {
+			func(w *world) { allRefuse(w); w.pass(61*time.Second, true) },
+			nothing,
+			true,
+		},
+		"they were heard since": {allRefuse, allAreHeard, true},
 		"they have returned since": {func(w *world) {
 			allRefuse(w)
 			w.set(2, 5, view.StatusFailed)
@@ -251,7 +262,13 @@ func TestWhichRefusalsExplainALossOfMostMembers(t *testing.T) {
 func TestWhichMembersCountAsSilent(t *testing.T) {
 	t.Parallel()
 	known := func(w *world, i int, settled bool) {
-		k := trust.Known{Name: name(i), Addr: addr(i), Lost: w.now, Until: w.now.Add(time.Hour), Settled: settled}
+		k := trust.Known{
+			Name:    name(i),
+			Addr:    addr(i),
+			Lost:    w.now,
+			Until:   w.now.Add(time.Hour),
+			Settled: settled,
+		}
 		w.t.Restore(w.now, []trust.Known{k})
 	}
 	// restored replaces member 2 by member 9, which is only known from before a restart.
@@ -263,11 +280,17 @@ func TestWhichMembersCountAsSilent(t *testing.T) {
 		before   func(*world)
 		isolated bool
 	}{
-		"both are alive":           {func(*world) {}, true},
-		"one has just failed":      {func(w *world) { w.set(2, 2, view.StatusFailed) }, true},
-		"one has failed long ago":  {func(w *world) { w.set(2, 2, view.StatusFailed); w.pass(70*time.Second, true) }, false},
-		"one has just refused":     {func(w *world) { w.refuse(2, 2) }, true}, // as a firewall does
-		"one has refused before":   {func(w *world) { w.refuse(2, 2); w.pass(quiet, true); w.refuse(2, 2) }, false},
+		"both are alive":      {func(*world) {}, true},
+		"one has just failed": {func(w *world) { w.set(2, 2, view.StatusFailed) }, true},
+		"one has failed long ago": {
+			func(w *world) { w.set(2, 2, view.StatusFailed); w.pass(70*time.Second, true) },
+			false,
+		},
+		"one has just refused": {func(w *world) { w.refuse(2, 2) }, true}, // as a firewall does
+		"one has refused before": {
+			func(w *world) { w.refuse(2, 2); w.pass(quiet, true); w.refuse(2, 2) },
+			false,
+		},
 		"one has refused long ago": {func(w *world) { w.refuse(2, 2); w.pass(time.Minute, true) }, true},
 		"one has failed and returned": {func(w *world) {
 			w.set(2, 2, view.StatusFailed)
@@ -309,15 +332,23 @@ func TestWhichEventsInterruptASilence(t *testing.T) {
 		event      func(*world)
 		isolated   bool
 	}{
-		"a failure":                 {false, func(w *world) { w.set(1, 1, view.StatusFailed) }, true},
-		"a late report of a packet": {false, func(w *world) { w.t.Contact(w.now.Add(-time.Second), "") }, false},
-		"a refusal":                 {false, func(w *world) { w.refuse(1, 1) }, true},
-		"a refusal after the join":  {true, func(w *world) { w.refuse(1, 1) }, false},
-		"a close and a refusal":     {false, func(w *world) { w.t.Closed(w.now); w.refuse(1, 1) }, false},
-		"a refusal of this host":    {true, func(w *world) { w.refuse(0, 0) }, true},
-		"a refusal after a leave":   {true, func(w *world) { w.set(1, 1, view.StatusLeft); w.refuse(1, 1) }, true},
-		"a restart":                 {false, func(w *world) { w.t.Restore(w.now, nil) }, false},
-		"the check is turned off":   {false, func(w *world) { w.t.Quiet(0) }, false},
+		"a failure": {false, func(w *world) { w.set(1, 1, view.StatusFailed) }, true},
+		"a late report of a packet": {
+			false,
+			func(w *world) { w.t.Contact(w.now.Add(-time.Second), "") },
+			false,
+		},
+		"a refusal":                {false, func(w *world) { w.refuse(1, 1) }, true},
+		"a refusal after the join": {true, func(w *world) { w.refuse(1, 1) }, false},
+		"a close and a refusal":    {false, func(w *world) { w.t.Closed(w.now); w.refuse(1, 1) }, false},
+		"a refusal of this host":   {true, func(w *world) { w.refuse(0, 0) }, true},
+		"a refusal after a leave": {
+			true,
+			func(w *world) { w.set(1, 1, view.StatusLeft); w.refuse(1, 1) },
+			true,
+		},
+		"a restart":               {false, func(w *world) { w.t.Restore(w.now, nil) }, false},
+		"the check is turned off": {false, func(w *world) { w.t.Quiet(0) }, false},
 	} {
 		w := newWorld(5)
 		if !tt.justJoined {

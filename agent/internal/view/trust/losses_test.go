@@ -114,7 +114,11 @@ func TestLosses(t *testing.T) {
 			w.set(5, 5, view.StatusFailed)
 			w.t.SetVerdicts(map[string]trust.Verdict{name(5): lastResort})
 		}, result{held: 1}},
-		{"hosts refuse during an isolation", func(w *world) { w.sudden(lastResort); w.refuseAll() }, result{isolated: true, held: 4}},
+		{
+			"hosts refuse during an isolation",
+			func(w *world) { w.sudden(lastResort); w.refuseAll() },
+			result{isolated: true, held: 4},
+		},
 		{"a lost member is dropped from the list", func(w *world) {
 			w.sudden(lastResort)
 			w.unlist(5)
@@ -306,7 +310,11 @@ func TestOpenLossesSayWhatToMeasure(t *testing.T) {
 		{"polls without a loss", func() { w.poll(0); w.poll(0) }, trust.OpenLosses{}},
 		{"a failure", func() { w.set(5, 5, view.StatusFailed) }, trust.OpenLosses{Lost: 1}},
 		{"one poll fails", func() { w.poll(1) }, trust.OpenLosses{Lost: 1}},
-		{"no member answers", func() { w.poll(0) }, trust.OpenLosses{Lost: 1, MajorityLost: true, Unheard: true}},
+		{
+			"no member answers",
+			func() { w.poll(0) },
+			trust.OpenLosses{Lost: 1, MajorityLost: true, Unheard: true},
+		},
 		{
 			"another member fails and returns",
 			func() { w.set(4, 4, view.StatusFailed); w.set(4, 4, view.StatusAlive) },

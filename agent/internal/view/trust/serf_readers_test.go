@@ -62,17 +62,30 @@ func TestHoldOfAnAgentThatDoesNotMeasure(t *testing.T) {
 	}{
 		"no isolation":             {steps: []step{{1, failed, false}}},
 		"lost during an isolation": {steps: []step{{1, alive, true}, {9, failed, true}}, until: 9 + limit},
-		"lost a minute before":     {steps: []step{{1, failed, false}, {61, failed, true}}, until: 61 + limit},
-		"lost earlier":             {steps: []step{{1, failed, false}, {62, failed, true}}},
-		"before the limit":         {steps: []step{{1, failed, true}, {limit, failed, true}}, until: 1 + limit},
-		"at the limit":             {steps: []step{{1, failed, true}, {1 + limit, failed, true}}, lapsed: true},
-		"removed after its loss":   {steps: []step{{1, failed, true}, {2, unlisted, true}}, lapsed: true},
-		"vanished":                 {steps: []step{{1, unlisted, true}}, lapsed: true},
-		"returned":                 {steps: []step{{1, unlisted, true}, {2, alive, true}}},
-		"left":                     {steps: []step{{1, failed, true}, {2, view.StatusLeft, true}}},
-		"failed while leaving":     {steps: []step{{1, view.StatusLeaving, true}, {2, failed, true}}},
-		"the isolation ends":       {steps: []step{{1, failed, true}, {2, failed, false}}},
-		"a later isolation":        {steps: []step{{1, failed, true}, {2, failed, false}, {99, failed, true}}},
+		"lost a minute before": {
+			steps: []step{{1, failed, false}, {61, failed, true}},
+			until: 61 + limit,
+		},
+		"lost earlier": {steps: []step{{1, failed, false}, {62, failed, true}}},
+		"before the limit": {
+			steps: []step{{1, failed, true}, {limit, failed, true}},
+			until: 1 + limit,
+		},
+		"at the limit": {
+			steps:  []step{{1, failed, true}, {1 + limit, failed, true}},
+			lapsed: true,
+		},
+		"removed after its loss": {steps: []step{{1, failed, true}, {2, unlisted, true}}, lapsed: true},
+		"vanished":               {steps: []step{{1, unlisted, true}}, lapsed: true},
+		"returned":               {steps: []step{{1, unlisted, true}, {2, alive, true}}},
+		"left":                   {steps: []step{{1, failed, true}, {2, view.StatusLeft, true}}},
+		"failed while leaving":   {steps: []step{{1, view.StatusLeaving, true}, {2, failed, true}}},
+		"the isolation ends":     {steps: []step{{1, failed, true}, {2, failed, false}}},
+		"a later isolation": {steps: []step{
+			{1, failed, true},
+			{2, failed, false},
+			{99, failed, true},
+		}},
 	} {
 		h := Hold{Limit: limit * time.Second}
 		var got view.Assessment

@@ -284,7 +284,10 @@ func TestMemberIsForgottenWhenNothingOfItCounts(t *testing.T) {
 	w.refuse(4, 4)
 	w.set(4, 4, view.StatusFailed)
 	w.unlist(4)
-	w.t.Restore(w.now, []trust.Known{{Name: name(9), Lost: w.now, Until: w.now.Add(time.Hour), Settled: true}})
+	w.t.Restore(
+		w.now,
+		[]trust.Known{{Name: name(9), Lost: w.now, Until: w.now.Add(time.Hour), Settled: true}},
+	)
 
 	for _, step := range []struct {
 		after time.Duration
