@@ -253,15 +253,15 @@ func TestConditionalWrite(t *testing.T) {
 			s.Load(valueAt(start, "present", "1"), tombstoneAt(start, "deleted"))
 			_, err := s.Write(start, Write{Key: tt.key, If: &tt.condition, Delete: deletes})
 
-			var want error
+			var want *VersionError
 			if tt.have != tt.condition {
-				refusal := &VersionError{Key: tt.key, Want: tt.condition, Have: tt.have}
+				want = &VersionError{Key: tt.key, Want: tt.condition, Have: tt.have}
 				if tt.have != 0 {
-					refusal.Writer = "other"
+					want.Writer = "other"
 				}
-				want = refusal
 			}
-			if !reflect.DeepEqual(err, want) {
+			got, _ := errors.AsType[*VersionError](err)
+			if (err == nil) != (want == nil) || !reflect.DeepEqual(got, want) {
 				t.Errorf("%+v, deletion %t: got %v, want %v", tt, deletes, err, want)
 			}
 		}
