@@ -134,7 +134,7 @@ func TestFileWithACorrectChecksum(t *testing.T) {
 		`"entries": [{"key": 1}]`:                false,
 	} {
 		text := fmt.Appendf(nil, firstLine+"\n%s,\n", version, fields)
-		text = fmt.Appendf(text, lastLine, checksum(text))
+		text = fmt.Appendf(text, lastLine+"\n", checksum(text))
 		if f, err := Parse(text); (err == nil) != valid || (f != nil) != valid {
 			t.Errorf("%s: got %+v, %v", fields, f, err)
 		}
