@@ -120,6 +120,11 @@ func TestRead(t *testing.T) {
 				`196598 damaged bytes before "alive: c 127.0.0.1:3"`, `65542 damaged bytes before "clock: 4"`,
 			},
 		},
+		"one zero byte, and one long after the limit of a line": {
+			text: "\x00clock: 4\n" + long + long + "\x00event-clock: 5\n",
+			want: Previous{Clock: 4, EventClock: 5, Unrecognized: 2},
+			odd:  []string{`1 damaged bytes before "clock: 4"`, `131083 damaged bytes before "event-clock: 5"`},
+		},
 		"a long unfinished line": {
 			text: "clock: 1\n" + long,
 			want: Previous{Clock: 1},

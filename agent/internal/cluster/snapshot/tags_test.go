@@ -43,7 +43,8 @@ func TestLastTagsSurviveARestart(t *testing.T) {
 			}
 
 			prev, err := replayDisk(b.disk)
-			if got := prev.TagsOf(name); err != nil || !maps.Equal(got, tt.want) || (prev.Tags == nil) != (tt.want == nil) {
+			got := prev.TagsOf(name)
+			if err != nil || !maps.Equal(got, tt.want) || (prev.Tags == nil) != (tt.want == nil) {
 				t.Errorf("%s: got %v, %v; want %v", situation, prev.Tags, err, tt.want)
 			}
 		})

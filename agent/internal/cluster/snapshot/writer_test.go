@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+
 	"github.com/gossip/gossip/agent/internal/event"
 	"github.com/gossip/gossip/agent/internal/logs"
 	"github.com/gossip/gossip/agent/internal/view"
@@ -523,4 +524,55 @@ func TestFlushWritesEarlierEvents(t *testing.T) {
 		b.Flush(time.Second)
 		b.wantFile("event-clock: 6\n# gossip:joined\nevent-clock: 7\n")
 	})
+}
+
+// Otherwise it would damage the first line of the next run.
+func TestUnfinishedLineIsCutFromARealFile(t *testing.T) {
+	t.Parallel()
+	file := filepath.Join(t.TempDir(), "snap")
+	if err := os.WriteFile(file, []byte("clock: 3\nali"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	w, _, err := Open(Config{Path: file, Clock: func() lamport.Time { return 9 }})
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	closeErr := w.Close()
+	if got, err := os.ReadFile(file); string(got) != "clock: 3\nclock: 8\n" {
+		t.Errorf("got %q, %v", got, errors.Join(closeErr, err))
+	}
+}
+
+func TestFlushAndLeaveDoNotOvertakeWaitingEvents(t *testing.T) {
+	t.Parallel()
+	const waiting = 50
+	for name, call := range map[string]func(*bench){
+		"flush": func(b *bench) { b.Flush(time.Minute) },
+		"leave": func(b *bench) { _ = b.Leave(context.Background()) }, // the file shows a failure
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			d := newDisk()
+			d.stall = make(chan struct{})
+			b := open(t, d, false)
+			defer b.closes()
+			b.step(1, members(join, "first")) // the write hangs
+			for range waiting {
+				b.Record(members(join, "next"))
+			}
+
+			// Each write takes a second, so the call can return between two of them.
+			go func() {
+				defer close(d.stall)
+				for range 2 {
+					time.Sleep(time.Second)
+					d.stall <- struct{}{}
+				}
+			}()
+			call(b)
+			if got := strings.Count(d.text(path), "alive: next"); got != waiting {
+				t.Errorf("%s: the file has %d of %d events", name, got, waiting)
+			}
+		})
+	}
 }
