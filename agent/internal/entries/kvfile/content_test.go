@@ -169,9 +169,13 @@ func TestDamageWithValidPagesIsFound(t *testing.T) {
 		path   string
 		intact int
 	}{
-		"a missing entry":    {editedInPlace(t, func(tx *bbolt.Tx) error { return tx.Bucket(entriesBucket).Delete(key) }), 2},
-		"a missing checksum": {editedInPlace(t, func(tx *bbolt.Tx) error { return tx.Bucket(sumsBucket).Delete(key) }), 2},
-		"no metadata":        {edited(t, func(tx *bbolt.Tx) error { return tx.DeleteBucket(metaBucket) }), 3},
+		"a missing entry": {editedInPlace(t, func(tx *bbolt.Tx) error {
+			return tx.Bucket(entriesBucket).Delete(key)
+		}), 2},
+		"a missing checksum": {editedInPlace(t, func(tx *bbolt.Tx) error {
+			return tx.Bucket(sumsBucket).Delete(key)
+		}), 2},
+		"no metadata": {edited(t, func(tx *bbolt.Tx) error { return tx.DeleteBucket(metaBucket) }), 3},
 		"neither metadata nor entries": {edited(t, func(tx *bbolt.Tx) error {
 			return errors.Join(tx.DeleteBucket(metaBucket), tx.DeleteBucket(entriesBucket))
 		}), 0},
@@ -253,7 +257,8 @@ func TestHistoryLeavesOutDamagedValues(t *testing.T) {
 		a.write(t, kv.Write{Key: "k", Value: []byte(value)})
 	}
 	a.stop()
-	if err := os.WriteFile(path, bytes.ReplaceAll(read(t, path), []byte("damaged"), []byte("changed")), 0o600); err != nil {
+	changed := bytes.ReplaceAll(read(t, path), []byte("damaged"), []byte("changed"))
+	if err := os.WriteFile(path, changed, 0o600); err != nil {
 		t.Fatal(err)
 	}
 
@@ -283,4 +288,29 @@ func TestSaveThatFailsHalfwayKeepsTheRestAndTheOldMetadata(t *testing.T) {
 		t.Errorf("got %v, and the unsaved keys %q", err, rest)
 	}
 	o.wantSaved(t, 3, "old")
+}
+
+// The total size decides when values are removed, so it must be that of the values that are there.
+func TestHistoryCountsEachKeptValueOnce(t *testing.T) {
+	t.Parallel()
+	o := manual(t, filepath.Join(t.TempDir(), "kv.db"), new(""))
+	err := o.withDB(func(db *bbolt.DB) error {
+		return db.Update(func(tx *bbolt.Tx) error {
+			h, err := openHistory(tx)
+			for i := range 30 { // each version twice
+				err = errors.Join(err, h.add(&kv.Entry{Key: "k", Version: kv.Version(1 + i/2)}))
+			}
+
+			var total uint64
+			h.eachOf("k", func(id, record []byte) { total += size(id, record) })
+			if count(h.values) != 10 || count(h.order) != 10 || h.values.Sequence() != total {
+				t.Errorf("%d values with %d bytes count as %d with %d",
+					count(h.values), total, count(h.order), h.values.Sequence())
+			}
+			return err
+		})
+	}, createIfNoFile)
+	if err != nil {
+		t.Fatal(err)
+	}
 }

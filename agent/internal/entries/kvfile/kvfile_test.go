@@ -308,7 +308,8 @@ func TestFileThatCannotBeOpenedOrRenamedStays(t *testing.T) {
 			}
 		}
 
-		_, err := Open(Config{Path: filepath.Join(dir, "kv.db"), Store: kv.New(kv.Config{}), Log: hclog.NewNullLogger()})
+		path := filepath.Join(dir, "kv.db")
+		_, err := Open(Config{Path: path, Store: kv.New(kv.Config{}), Log: hclog.NewNullLogger()})
 		if err == nil || string(read(t, filepath.Join(dir, files[0]))) != "cut" {
 			t.Errorf("%s: got %v, want an error and the same file", name, err)
 		}
@@ -334,4 +335,13 @@ func TestFailedSaveIsRepeatedWithoutAnotherChange(t *testing.T) {
 		synctest.Wait()
 		o.wantSaved(t, 1, "")
 	})
+}
+
+// bbolt has no error value for this case.
+func TestFileWithOnlyOneHeaderIsDamaged(t *testing.T) {
+	t.Parallel()
+	whole := read(t, edited(t, func(*bbolt.Tx) error { return nil }))
+	if _, damaged := reopen(t, filepath.Join(t.TempDir(), "kv.db"), whole[:minSize-1]); !damaged {
+		t.Error("the file was not set aside")
+	}
 }

@@ -30,7 +30,8 @@ func TestMarksBelongToOneHandler(t *testing.T) {
 			t.Fatalf("saved %t: got %v", saved, err)
 		}
 
-		for handler, want := range map[string]map[string]kv.Stamp{"a": {"kept": mark}, "b": {"other": mark}, "c": {}} {
+		byHandler := map[string]map[string]kv.Stamp{"a": {"kept": mark}, "b": {"other": mark}, "c": {}}
+		for handler, want := range byHandler {
 			if got, err := o.Handled(handler); err != nil || !maps.Equal(got, want) {
 				t.Errorf("saved %t, handler %s: got %v, %v", saved, handler, got, err)
 			}

@@ -3,9 +3,12 @@ package kvfile
 import (
 	"context"
 	"errors"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"testing"
+
+	"go.etcd.io/bbolt"
 
 	"github.com/gossip/gossip/agent/internal/entries/kv"
 )
@@ -124,4 +127,57 @@ func TestIncompleteCopyDoesNotReplaceTheFile(t *testing.T) {
 		t.Errorf("got %v, and %d unsaved keys; want an error and all 3", err, len(u.Keys))
 	}
 	o.wantSaved(t, 1, "old")
+}
+
+func TestReplacementKeepsWhatHasNotChanged(t *testing.T) {
+	t.Parallel()
+	o := manual(t, filepath.Join(t.TempDir(), "kv.db"), new(""))
+	o.write(t, kv.Write{Key: "unchanged"})
+	o.Save()
+	if err := o.SetHandled("h", "unchanged", kv.Stamp{Version: 1}); err != nil {
+		t.Fatal(err)
+	}
+
+	o.Hold()
+	o.write(t, kv.Write{Key: "new"})
+	o.Release()
+	o.Save()
+
+	next := o.afterKill(t)
+	if marks, err := next.Handled("h"); err != nil || len(marks) != 1 || next.store.Digest() != o.store.Digest() {
+		t.Errorf("got %+v and the marks %v, %v", next.store.Stats(), marks, err)
+	}
+}
+
+// Otherwise the next start would not notice a missing entry.
+func TestFileCountsAsCompleteWithChecksums(t *testing.T) {
+	t.Parallel()
+	for name, path := range map[string]string{
+		"a new file":       filepath.Join(t.TempDir(), "kv.db"),
+		"after a rollback": edited(t, func(tx *bbolt.Tx) error { return tx.DeleteBucket(sumsBucket) }),
+	} {
+		o := manual(t, path, new(""))
+		if o.db != nil {
+			o.Hold()
+			o.Release()
+		}
+		o.put(t, 1)
+		o.Save()
+		if !o.afterKill(t).hasAllChecksums.Load() || !o.hasAllChecksums.Load() {
+			t.Errorf("%s: the file counts as that of an earlier release", name)
+		}
+	}
+}
+
+func TestInterruptedReplacementIsRemovedAtTheStart(t *testing.T) {
+	t.Parallel()
+	path := filepath.Join(t.TempDir(), "kv.db")
+	if err := os.WriteFile(path+".new", []byte("cut"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+
+	o := manual(t, path, new(""))
+	if _, err := os.Stat(o.nextPath()); !errors.Is(err, fs.ErrNotExist) {
+		t.Errorf("got %v, want no file", err)
+	}
 }

@@ -58,7 +58,9 @@ func (m model) walk() (visited string, tx uint64, damage error) {
 	}
 
 	var all []string
-	visit := func(bucket string, key, value []byte) { all = append(all, fmt.Sprintf("%s/%s=%s", bucket, key, value)) }
+	visit := func(bucket string, key, value []byte) {
+		all = append(all, fmt.Sprintf("%s/%s=%s", bucket, key, value))
+	}
 	tx, damage = walkPages(bytes.NewReader(file), int64(len(file)), modelPageSize, visit)
 	slices.Sort(all)
 	return strings.Join(all, " "), tx, damage
