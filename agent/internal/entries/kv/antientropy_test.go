@@ -502,6 +502,7 @@ func TestInvalidAnswersFailTheComparison(t *testing.T) {
 		"too few buckets": {askBuckets, make([]byte, Buckets/8-1)},
 		"no bucket done":  {askEntries, []byte{0, 0}},
 		"too many done":   {askEntries, []byte{2, 0}},
+		"done overflows":  {askEntries, append(binary.AppendUvarint(nil, 1<<63), 0)},
 		"cut entry":       {askEntries, []byte{1, 0, 9, 0}},
 		"invalid entry":   {askEntries, withEntry([]byte{0})},
 		"a tail":          {askEntries, withEntry(tail.appendTail(nil))},

@@ -150,6 +150,9 @@ func TestInvalidPagesAreDamage(t *testing.T) {
 		want   string
 	}{
 		"a damaged header": {func(m model) { m[0][20]++ }, all},
+		"more pages than memory": {func(m model) {
+			m[1] = headerPage(header{root: rootOfModel, free: freeListOfModel, pages: 1 << 62, tx: 5})
+		}, all},
 		"a missing end": {func(m model) {
 			m[1] = headerPage(header{root: rootOfModel, free: freeListOfModel, pages: pagesOfModel + 1, tx: 5})
 		}, all},
