@@ -96,7 +96,7 @@ func (d *deploy) deployed() bool { return d.stable() == d.id && !d.forged }
 // compareFiles compares the files of the request with the files of the stable release, which is the
 // release that the service has at present. It sets d.changes and d.forged. For a request without
 // files, it may set d.id and d.value instead.
-// Its tests are in internal/rollout/deploy_files_test.go.
+// Its tests are in simulation/clusters/rollouts/deploy_files_test.go.
 func (d *deploy) compareFiles(ctx context.Context) error {
 	var stable api.Entry
 	if d.status.Files != "" {

@@ -21,7 +21,7 @@ func migrates(r api.Rollout) bool {
 
 // awaitMigration pauses before the next look at the migration of another deploy. It returns an error
 // if ctx ends, or if this deploy has been waiting for its whole timeout.
-// Its tests are in internal/rollout/migration_test.go.
+// Its tests are in simulation/clusters/rollouts/migration_test.go.
 func (d *deploy) awaitMigration(ctx context.Context, other api.Deploy) error {
 	if d.migrationSeen.IsZero() {
 		d.migrationSeen = time.Now()

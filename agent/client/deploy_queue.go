@@ -18,7 +18,7 @@ const queuePoll = time.Second
 
 // requestRollout asks the agent to start the rollout, or with dryRun to plan it. It waits while the cluster
 // is at its limit of rollouts, as after a commit that changes many services.
-// Its test is in internal/rollout/deploy_queue_test.go.
+// Its test is in simulation/clusters/rollouts/deploy_queue_test.go.
 func (d *deploy) requestRollout(ctx context.Context, dryRun bool) (api.Rollout, error) {
 	stableBefore := d.stable()
 	for {

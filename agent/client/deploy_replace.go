@@ -84,7 +84,7 @@ func (d *deploy) planReplacement(ctx context.Context, other api.Deploy) error {
 
 // replace gets another deploy out of the way: it aborts that deploy unless it is rolling back
 // already, and waits for the rollback. nil means that the caller should read the status again.
-// So the last deploy wins; internal/rollout/deploy_replace_test.go tests that.
+// So the last deploy wins; simulation/clusters/rollouts/deploy_replace_test.go tests that.
 func (d *deploy) replace(ctx context.Context, other api.Deploy) error {
 	other, err := d.withMembers(ctx, other)
 	if err != nil {

@@ -28,7 +28,7 @@ const (
 // PreStop drains the instances for which another one serves, because the host shuts down. The drain
 // lasts until the agent ends. Nothing refuses it: problems are warnings, unless ctx ends.
 //
-// Its tests are in rollout/shutdown_test.go.
+// Its tests are in simulation/clusters/rollouts/shutdown_test.go.
 func (up *Updater) PreStop(ctx context.Context, progress func(text string, warning bool)) error {
 	limited, cancel := context.WithTimeout(ctx, preStopTime)
 	defer cancel()

@@ -12,7 +12,7 @@ import (
 
 // This file has the command that drains a host before a reboot or poweroff. The rule is in
 // agent/internal/update/shutdown_drain.go, and its tests are in
-// agent/internal/rollout/shutdown_test.go.
+// simulation/clusters/rollouts/shutdown_test.go.
 
 func servicePreStopCommand() *cli.Command {
 	return &cli.Command{

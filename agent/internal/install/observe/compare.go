@@ -11,7 +11,7 @@ import (
 
 // This file finds what differs from the install: another image, a stopped or crashing instance, a
 // unit that was not restarted, or a worker that has not yet run for 30 seconds. Tests:
-// compare_test.go, and rollout/observe_test.go for the wait of a deploy.
+// compare_test.go, and simulation/clusters/rollouts/observe_test.go for the wait of a deploy.
 
 // restartGap is how long a requested stop may be the first half of "docker restart", which must not
 // fail a deploy.

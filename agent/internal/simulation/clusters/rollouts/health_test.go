@@ -1,0 +1,124 @@
+package rollouts
+
+import (
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/client"
+)
+
+// countRequests runs a load balancer on the first host. It sends ten requests a second to each host
+// in traffic. failing says how many of these fail, and is called with f.mu held.
+func (f *fleet) countRequests(failing func(*server) uint64) {
+	const rate = 10
+	const recent = 15 // seconds
+	ctx := f.t.Context()
+	balancer := f.hosts[0].agent
+	counts := make([][]api.RequestCount, len(f.hosts)) // cumulative, for each second
+	for i := range counts {
+		counts[i] = make([]api.RequestCount, recent+1)
+	}
+
+	go func() {
+		for ; ctx.Err() == nil; time.Sleep(time.Second) {
+			f.mu.Lock()
+			for i, s := range f.hosts {
+				count := counts[i][recent]
+				if web(balancer, name(i)).Available() {
+					count = count.Add(api.RequestCount{Total: rate, Errors: failing(s)})
+				}
+				counts[i] = append(counts[i][1:], count)
+			}
+			f.mu.Unlock()
+		}
+	}()
+
+	answer := func(api.BalancerQuestion) api.BalancerAnswer {
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		var responses []api.BalancerResponses
+		var rates []api.InstanceRequests
+		for i, list := range counts {
+			now := list[recent]
+			added := api.RequestCount{Total: now.Total - list[0].Total, Errors: now.Errors - list[0].Errors}
+			responses = append(responses, api.BalancerResponses{Node: name(i), Total: now.Total, Errors: now.Errors})
+			rates = append(rates, api.InstanceRequests{
+				Node: name(i), ID: "web", PerSecond: float64(added.Total) / recent, FailedShare: added.Share(),
+			})
+		}
+		return api.BalancerAnswer{Done: true, Responses: api.ListOf(responses...), Rates: api.ListOf(rates...)}
+	}
+	cl := f.client(0)
+	var answering sync.WaitGroup
+	answering.Go(func() {
+		defer cl.Close()
+		_ = cl.AnswerBalancer(ctx, api.BalancerRequest{Name: "lb", Services: []string{"web"}, Counts: true, Rates: true}, answer)
+	})
+	f.t.Cleanup(func() {
+		answering.Wait()
+		time.Sleep(time.Second) // until the requests end
+	})
+	time.Sleep(2 * recent * time.Second)
+}
+
+func defaultWatch(r *client.DeployRequest) { r.Options.Watch = nil }
+
+func TestReleaseThatExhaustsTheDatabaseIsRolledBack(t *testing.T) {
+	withDeploys(t, 3, func(t *testing.T, f *fleet) {
+		f.countRequests(func(*server) uint64 {
+			if slices.ContainsFunc(f.hosts, func(s *server) bool { return s.release == "leak" }) {
+				return 10
+			}
+			return 0
+		})
+
+		// The second job begins while the load balancer still reports the errors of the first.
+		for range 2 {
+			r := f.job(2, "leak", defaultWatch).fails("before the deploy, it was 0.0%; other members fail too").Rollout
+			if r.State != api.RolloutRolledBack || r.Health != api.DeployHealthy {
+				t.Errorf("got %+v", r)
+			}
+		}
+		f.ran("leak,v1,leak,v1", "", "")
+	})
+}
+
+// stuckAndFlaky fails all requests of one host until its first install, and three of ten with "flaky".
+func stuckAndFlaky(stuck int) func(*server) uint64 {
+	return func(s *server) uint64 {
+		switch {
+		case s.index == stuck && len(s.runs) == 0:
+			return 10
+		case s.release == "flaky":
+			return 3
+		}
+		return 0
+	}
+}
+
+func TestStuckHostExcusesNoRelease(t *testing.T) {
+	withDeploys(t, 3, func(_ *testing.T, f *fleet) {
+		f.countRequests(stuckAndFlaky(0))
+
+		f.job(1, "flaky", defaultWatch).fails("web1 failed")
+		f.ran("", "flaky,v1", "")
+		f.job(1, "v2", defaultWatch).succeeds()
+		f.ran("v2", "flaky,v1,v2", "v2")
+	})
+}
+
+// As the canary, the only working host would leave all requests to the stuck one.
+func TestOnlyWorkingHostGoesLast(t *testing.T) {
+	withDeploys(t, 2, func(t *testing.T, f *fleet) {
+		f.countRequests(stuckAndFlaky(1))
+
+		r := f.job(0, "flaky", defaultWatch).fails("web0 failed").Rollout
+		if r.Members[0].Name != name(1) {
+			t.Errorf("got the members %+v", r.Members)
+		}
+		f.ran("flaky,v1", "flaky,v1")
+	})
+}
