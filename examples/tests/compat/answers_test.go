@@ -184,6 +184,10 @@ func TestJSON(t *testing.T) {
 			"$DNSKEY", h.cli("dns", "keygen").ok(t))
 		env, s := h.scriptEnv(), surface{}
 		for _, line := range contentLines(read(t, own("testdata", "commands"))) {
+			line, first, limited := strings.Cut(line, " # since ")
+			if limited && !b.since(first) {
+				continue
+			}
 			if line == statusWithProblems && !b.has(t, "deploy") {
 				continue // 0.4.0 would show its undo, which still waits for an approval
 			}
@@ -278,6 +282,11 @@ func TestMetrics(t *testing.T) {
 		}
 		if b.has(t, "-http-addr") {
 			s.addMetrics(t, h.http())
+		}
+		if b.since("0.8.0") { // some metrics exist only with other DNS servers
+			copying := newCluster(t, copyingZone(t), b)[0]
+			awaitPage(t, "http://"+copying.http()+"/metrics", "gossip_dns_update_names")
+			s.addMetrics(t, copying.http())
 		}
 		return s
 	})

@@ -1,7 +1,8 @@
 // Package compat compares the working tree with the releases in .ci/releases: their public surfaces,
 // clusters of mixed versions, and stored data. It imports no package of the product.
 //
-// It uses only the previous release. With the build tag long, it uses all.
+// It uses only the previous release. The build tag long adds the oldest, and long with release
+// adds those between them.
 package compat
 
 import (
@@ -36,10 +37,11 @@ var (
 	releases []*build // oldest first
 	builds   []*build // the releases, then the tree
 
-	// allReleases is set by the build tag long. Without it, releases has only the previous one.
-	allReleases bool
-	numbers     []string // of all releases, oldest first
-	omitted     []string // the numbers that are not in releases
+	numbers []string // of all releases, oldest first
+	omitted []string // the numbers that are not in releases
+
+	long        bool // the build tag long is set
+	allReleases bool // the build tags long and release are set
 )
 
 func TestMain(m *testing.M) {
@@ -80,7 +82,8 @@ func findBuilds() error {
 			return fmt.Errorf(".ci/releases has the line %q; want NUMBER COMMIT", line)
 		}
 		numbers = append(numbers, number)
-		if !allReleases && i < len(lines)-1 {
+		selected := i == len(lines)-1 || i == 0 && long || allReleases
+		if !selected {
 			omitted = append(omitted, number)
 			continue
 		}
@@ -99,6 +102,11 @@ func findBuilds() error {
 
 // previous returns the latest release.
 func previous() *build { return releases[len(releases)-1] }
+
+// releasesSince returns the release with this number, and all later ones.
+func releasesSince(number string) []*build {
+	return slices.DeleteFunc(slices.Clone(releases), func(b *build) bool { return !b.since(number) })
+}
 
 // since reports whether a build is the release with this number, or later.
 func (b *build) since(number string) bool {

@@ -23,10 +23,7 @@ func bothWaysWith(t *testing.T, command string, test func(t *testing.T, writer, 
 // bothWaysSince is bothWays for a release and all later ones.
 func bothWaysSince(t *testing.T, number string, test func(t *testing.T, writer, reader *build)) {
 	t.Parallel()
-	for _, release := range releases {
-		if !release.since(number) {
-			continue
-		}
+	for _, release := range releasesSince(number) {
 		parallel(t, "from "+release.name, func(t *testing.T) { test(t, release, tree) })
 		parallel(t, "back to "+release.name, func(t *testing.T) { test(t, tree, release) })
 	}

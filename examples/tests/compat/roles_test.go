@@ -101,3 +101,22 @@ func TestInterruptedCache(t *testing.T) {
 		same(t, "the ring", before, ring(t, read(t, lb.dir, "pools.yml")))
 	})
 }
+
+// The entry of a load balancer has its rings. gossip-lbsync is stopped, so only the agent's file
+// says when a drain moves the keys of a cache.
+func TestAnnouncedRings(t *testing.T) {
+	bothWaysSince(t, "0.8.0", func(t *testing.T, writer, reader *build) {
+		lb := newBalancer(t, writer, 1)
+		h := lb.hosts[0]
+		h.cli("tags", "-delete=svc:store").ok(t)
+		h.register("store")
+		const show, want = "service show -format=json store", `"keys_move_after_seconds": 120`
+
+		stop := lb.start(reader)
+		h.await(show, want)
+		stop()
+
+		h.start(reader)
+		h.await(show, want)
+	})
+}

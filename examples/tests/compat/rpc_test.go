@@ -96,6 +96,10 @@ func TestRPC(t *testing.T) {
 			s.addAnswer(h, "x-gossip-deploy-retire", object{"Service": "unused"})
 			s.addRates(hosts[1])
 		}
+		if b.since("0.8.0") {
+			s.addRing(hosts[1])
+			s.addForced(h)
+		}
 		for filter, cause := range map[string]string{
 			"user:a": "event -coalesce=false a x", "query:a": "query -timeout=1s a x",
 			"member-update": "tags -set a=1", "x-gossip-revision": "tags -set a=2",
@@ -221,6 +225,23 @@ func (s surface) addRates(h *host) {
 	}}})
 	answer() // the header
 	s.addValue("answer x-gossip-requests", answer())
+}
+
+// addRing adds the services of an agent whose load balancer has a hash ring.
+func (s surface) addRing(h *host) {
+	h.register("cache")
+	ring := object{"part": object{"service": "cache"}, "drain_timeout": time.Minute}
+	h.mustCall("x-gossip-balancer", object{"Name": "ring", "Services": []string{"cache"}, "Rings": []object{ring}})
+	h.await("service show -format=json cache", `"keys_move_after_seconds": 60`)
+	s.addAnswer(h, "x-gossip-services", nil)
+}
+
+// addForced adds the plan of a rollout that overrides a guard.
+func (s surface) addForced(h *host) {
+	options := object{"service": "web", "force": true, "ignore_checks": []string{"missing"}}
+	s.addAnswer(h, "x-gossip-rollout-start", object{
+		"key": "app/a", "value": []byte("v2"), "options": options, "dry_run": true,
+	})
 }
 
 // addConflict adds the answers about two stores.

@@ -1,55 +1,137 @@
 package compat
 
 import (
+	"fmt"
 	"net"
 	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 )
 
-// TestSmokeAndUnitsOpenInPreviousRelease rolls back a host with a smoke test and two units.
-func TestSmokeAndUnitsOpenInPreviousRelease(t *testing.T) {
-	t.Parallel()
+// TestSmokeAndUnits runs one build on the smoke test and the units that the other has set up.
+func TestSmokeAndUnits(t *testing.T) {
 	requireSandbox(t)
-	h := newInstallerHost(t, tree)
-	setUp := func(options string) result {
-		return h.cli(strings.Fields("service init shop -format=json " + options)...)
-	}
-	const options = "-port=19004 -check=/healthz -run=/var/lib/shop/install"
-	setUp(options).ok(t)
-	h.deploy(tree, "v1").ok(t)
+	bothWaysSince(t, "0.8.0", func(t *testing.T, writer, reader *build) {
+		h := newInstallerHost(t, writer)
+		var requested sync.Map
+		h.servePages(func(_ http.ResponseWriter, r *http.Request) { requested.Store(r.RequestURI, true) })
+		setUp := func(options string) result {
+			return h.cli(strings.Fields("service init shop -format=json " + options)...)
+		}
+		const options = "-port=19005 -check=/health -run=/var/lib/shop/install -smoke=/ -smoke=/a?b=%20"
+		setUp(options).ok(t)
 
-	setUp(options+" -smoke=/healthz -smoke=/healthz?a=%20").ok(t, `"changed": true`, `"installs": false`)
-	h.deploy(tree, "v2").ok(t)
-	h.change(previous())
-	h.await("resolve -short shop.service", h.ip)
-	setUp("").ok(t, `"changed": false`)
-	h.deploy(previous(), "v3").ok(t)
+		h.change(reader)
+		h.await("resolve -short shop.service", h.ip)
+		setUp(options).ok(t, `"changed": false`)
+		setUp("").ok(t, `"changed": false`)
+		requested.Clear()
+		h.deploy(reader, "v1").ok(t)
+		for _, path := range []string{"/", "/a?b=%20"} {
+			if _, ok := requested.Load(path); !ok {
+				t.Errorf("the deploy has not requested %s", path)
+			}
+		}
 
-	// The sandbox has no journal, which a deploy needs to observe units. So only the handler runs.
-	h.change(tree)
-	h.await("resolve -short shop.service", h.ip)
-	setUp(options+" -unit=jobs -unit=shop").ok(t, `"changed": true`, `"installs": false`)
-	h.handle(tree, "v4").ok(t)
-	h.change(previous())
-	h.handle(previous(), "v4").ok(t)
-	h.handle(previous(), "v3").ok(t)
-	setUp("").ok(t, `"changed": false`)
-	h.requireInstalls("v1 v2 v3 v4 v3")
+		// The sandbox restarts no unit, which would fail a deploy. So only the handler installs.
+		const withUnits = options + " -unit=jobs -unit=shop"
+		h.change(writer)
+		h.await("resolve -short shop.service", h.ip)
+		setUp(withUnits).ok(t, `"changed": true`, `"installs": false`)
+		h.handle(writer, "v2").ok(t)
+		h.handle(writer, "v1").ok(t)
+
+		h.change(reader)
+		h.await("resolve -short shop.service", h.ip)
+		setUp(withUnits).ok(t, `"changed": false`)
+		setUp("").ok(t, `"changed": false`)
+		h.handle(reader, "v1").ok(t)
+		h.requireInstalls("v1 v2 v1")
+		h.await("deploy shop -format=json", `"name": "jobs.service"`, `"name": "shop.service"`)
+	})
 }
 
-// TestSmokeWithPreviousDriver stops a deploy and an undo that an agent of the previous release drives.
+// A host changes its build between its install and its smoke test. Only its report then says that
+// the page has passed before, so that -force overrides the guard smoke.
+func TestForcedDeploy(t *testing.T) {
+	bothWaysSince(t, "0.8.0", func(t *testing.T, writer, reader *build) {
+		hosts := newCluster(t, nil, writer, writer)
+		driver, member := hosts[0], hosts[1]
+		var starting atomic.Bool // v2 also fails its check
+		starting.Store(true)
+		member.addShopWithPages(func(release, path string) bool {
+			return release == "v2" && (path == smokePath || starting.Load())
+		})
+		driver.await("resolve -short shop.service", member.ip)
+		driver.deploy(writer, "v1").ok(t)
+
+		deploying, _ := daemon(t, driver.dir, writer.path(gossip),
+			"deploy", "shop", "v2", "-force", "-drain=0s", "-watch=0s", "-rpc-addr", driver.rpc())
+		member.await("rollout status -format=json "+shopKey, `"phase": "verifying"`)
+		member.start(reader)
+		starting.Store(false)
+		<-deploying.Done()
+
+		// The next deploy replaces the reports, so only the plan and the progress remain.
+		driver.deploy(writer, "v3").ok(t)
+		view := func() string {
+			text := driver.client(releaseOf(writer, reader), "deploy", "-format=json", "shop").ok(t)
+			for _, d := range decode[struct{ Deploys []rolloutSummary }](t, text).Deploys {
+				if d.Release == "v2" {
+					return fmt.Sprint(d)
+				}
+			}
+			return text
+		}
+		const want = "{v2 promoted unknown true [{smoke traffic}]}"
+		same(t, "the deploy", want, view())
+		driver.start(reader)
+		awaitMembers(t, hosts)
+		same(t, "the saved deploy", want, view())
+	})
+}
+
+// rolloutSummary has the fields of a rollout that version 0.8.0 has added, and its result.
+type rolloutSummary struct {
+	Release, State, Health string
+	Uncounted              bool
+	Overridden             []struct{ Name, Protects string }
+}
+
+// The plan has the guards that -force has overridden at the start.
+func TestForcedStart(t *testing.T) {
+	bothWaysSince(t, "0.8.0", func(t *testing.T, writer, reader *build) {
+		h := newCluster(t, nil, writer)[0]
+		const start = "rollout start app/a v1 -service=web -no-drain -watch=0s -force -ignore-check=missing"
+		h.cli(strings.Fields(start)...).ok(t)
+
+		h.start(reader)
+		h.await("rollout status app/a", "promoted")
+		status := decode[rolloutSummary](t, h.cli("rollout", "status", "-format=json", "app/a").ok(t))
+		same(t, "the overridden guards", "[{unknown-check traffic}]", fmt.Sprint(status.Overridden))
+	})
+}
+
+// TestSmokeWithPreviousDriver stops a deploy and an undo that an agent of a release drives. Version
+// 0.7.0 knows no smoke test.
 func TestSmokeWithPreviousDriver(t *testing.T) {
 	t.Parallel()
-	hosts := newCluster(t, nil, previous(), tree, tree)
+	for _, release := range releasesSince("0.7.0") {
+		parallel(t, release.name, func(t *testing.T) { trySmokeWithDriver(t, release) })
+	}
+}
+
+func trySmokeWithDriver(t *testing.T, b *build) {
+	hosts := newCluster(t, nil, b, tree, tree)
 	driver := hosts[0]
 	var broken atomic.Value // the release whose pages fail
 	broken.Store("v2")
 	for _, h := range hosts[1:] {
-		h.addShopWithPages(&broken)
+		h.addShopWithPages(func(release, path string) bool { return release == broken.Load() && path == smokePath })
 		driver.await("resolve -short shop.service", h.ip)
 	}
 
@@ -62,32 +144,41 @@ func TestSmokeWithPreviousDriver(t *testing.T) {
 		same(t, "the installs of n2", first, read(t, hosts[1].dir, "installs"))
 		same(t, "the installs of n3", second, read(t, hosts[2].dir, "installs"))
 	}
-	driver.deploy(previous(), "v1").ok(t)
-	stops(driver.deploy(previous(), "v2"), "v1\nv2\nv1\n", "v1\n")
+	driver.deploy(b, "v1").ok(t)
+	stops(driver.deploy(b, "v2"), "v1\nv2\nv1\n", "v1\n")
 
-	driver.deploy(previous(), "v3").ok(t)
+	driver.deploy(b, "v3").ok(t)
 	broken.Store("v1")
 	stops(driver.cli("deploy", "shop", "-undo"), "v1\nv2\nv1\nv3\nv1\nv3\n", "v1\nv3\n")
 }
 
-// addShopWithPages registers shop with a smoke test, and serves its pages.
-func (h *host) addShopWithPages(broken *atomic.Value) {
-	listener, err := net.Listen("tcp", h.ip+":19005")
-	must(h.t, err)
-	server := http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		installs, _ := os.ReadFile(filepath.Join(h.dir, "installs")) // the first deploy creates it
-		if strings.HasSuffix(string(installs), broken.Load().(string)+"\n") {
+const smokePath = "/products"
+
+// addShopWithPages registers shop with an HTTP check and a smoke test, and serves its pages. fails
+// gets the release that was installed last.
+func (h *host) addShopWithPages(fails func(release, path string) bool) {
+	h.servePages(func(w http.ResponseWriter, r *http.Request) {
+		text, _ := os.ReadFile(filepath.Join(h.dir, "installs")) // the first deploy creates it
+		installs := strings.Fields(string(text))
+		if len(installs) > 0 && fails(installs[len(installs)-1], r.URL.Path) {
 			w.WriteHeader(http.StatusInternalServerError)
 		}
-	})}
-	go func() { _ = server.Serve(listener) }()
-	h.t.Cleanup(func() { server.Close() })
+	})
 
 	definition := object{
 		"name":  "shop",
 		"port":  19005,
-		"meta":  object{"gossip-smoke": "/products"},
-		"check": object{"tcp": "19005", "interval": "1s"},
+		"meta":  object{"gossip-smoke": smokePath},
+		"check": object{"http": "/health", "interval": "1s"},
 	}
 	h.cli("service", "register", write(h.t, h.dir, "shop.json", encode(h.t, object{"service": definition}))).ok(h.t)
+}
+
+// servePages answers the requests for port 19005 of this host.
+func (h *host) servePages(handler http.HandlerFunc) {
+	listener, err := net.Listen("tcp", h.ip+":19005")
+	must(h.t, err)
+	server := http.Server{Handler: handler}
+	go func() { _ = server.Serve(listener) }()
+	h.t.Cleanup(func() { server.Close() })
 }

@@ -27,6 +27,7 @@ var surfaceKinds = []string{
 	"go", "commands", "settings", "lbsync-settings", "fields", "json", "rpc", "http", "metrics",
 	"declared", "lbsync", "provider", "modules", "make", "bootstrap", "ring",
 	"output", "lbsync-output", "installer-output", "stated-defaults", "defaults", "traffic",
+	"declared-fields", "codes",
 }
 
 // difference is something that worked with a release, and does not with the tree.
@@ -102,24 +103,34 @@ func partOf(name, parent string) bool {
 }
 
 // judge returns the differences without an exception, and the exceptions without a difference.
-// The exception of an omitted release is ignored.
-func judge(kind string, found []difference, exceptions string, omitted []string) (faults []string) {
+// numbers has all releases, oldest first.
+//
+// A difference belongs to the last release that has the name. If that release is omitted, an older
+// one shows the difference, or none does. So its exception applies to older ones, and is never stale.
+func judge(kind string, found []difference, exceptions string, numbers, omitted []string) (faults []string) {
 	for _, line := range contentLines(exceptions) {
 		cells := strings.Split(line, " | ")
 		if len(cells) != 4 || !slices.Contains(surfaceKinds, cells[1]) {
 			faults = append(faults, fmt.Sprintf("invalid exception %q; want RELEASE | SURFACE | NAMES | REASON", line))
 			continue
 		}
-		if cells[1] != kind || slices.Contains(omitted, cells[0]) {
+		if cells[1] != kind {
 			continue
+		}
+
+		isOmitted := slices.Contains(omitted, cells[0])
+		appliesTo := []string{cells[0]}
+		if isOmitted {
+			appliesTo = numbers[:slices.Index(numbers, cells[0])]
 		}
 		for pattern := range strings.SplitSeq(cells[2], ", ") {
 			prefix, open := strings.CutSuffix(pattern, "*")
 			before := len(found)
 			found = slices.DeleteFunc(found, func(d difference) bool {
-				return d.release == cells[0] && (d.name == pattern || open && strings.HasPrefix(d.name, prefix))
+				named := d.name == pattern || open && strings.HasPrefix(d.name, prefix)
+				return named && slices.Contains(appliesTo, d.release)
 			})
-			if len(found) == before {
+			if len(found) == before && !isOmitted {
 				faults = append(faults, fmt.Sprintf("stale exception %s | %s | %s: delete it", cells[0], kind, pattern))
 			}
 		}
@@ -132,7 +143,7 @@ func judge(kind string, found []difference, exceptions string, omitted []string)
 
 func report(t *testing.T, kind string, found []difference) {
 	t.Helper()
-	if faults := judge(kind, found, read(t, own("exceptions")), omitted); len(faults) > 0 {
+	if faults := judge(kind, found, read(t, own("exceptions")), numbers, omitted); len(faults) > 0 {
 		t.Errorf("the tree differs from a release; restore these, or edit examples/tests/compat/exceptions:\n%s", strings.Join(faults, "\n"))
 	}
 }
@@ -196,11 +207,13 @@ func TestRules(t *testing.T) {
 		"later text wins": {first: s{"a": exactText + "x"}, second: s{"a": exactText + "y"}, tree: s{"a": exactText + "y"}},
 		"accepted line":   {second: s{"a": exactText}, tree: s{"a": exactText + "x\ny"}, exceptions: `r2 | go | a: "x\n" | reason`, want: `r2 | go | a: "y": added`},
 		"omitted release": {second: s{"b": "x"}, exceptions: "omitted | go | a, b, c | reason", want: "r2 | go | b: removed"},
+		"before omitted":  {first: s{"a": "x", "d": "x"}, exceptions: "omitted | go | a, b | reason", want: "r1 | go | d: removed"},
 		"unknown release": {exceptions: "r9 | go | a | reason", want: "stale exception r9 | go | a: delete it"},
 		"no reason":       {exceptions: "r1 | go | a | ", want: `invalid exception "r1 | go | a |"; want RELEASE | SURFACE | NAMES | REASON`},
 	} {
 		found := differences([]string{"r1", "r2"}, []s{c.first, c.second}, c.tree)
-		if got := strings.Join(judge("go", found, c.exceptions, []string{"omitted"}), "\n"); got != c.want {
+		faults := judge("go", found, c.exceptions, []string{"r1", "omitted", "r2"}, []string{"omitted"})
+		if got := strings.Join(faults, "\n"); got != c.want {
 			t.Errorf("%s: got %q, want %q", name, got, c.want)
 		}
 	}

@@ -86,6 +86,16 @@ func TestTerraformState(t *testing.T) {
 	})
 }
 
+// A join with require_all has its own workspace, because a second gossip_join of an agent plans a change.
+func TestTerraformJoinAll(t *testing.T) {
+	bothWaysSince(t, "0.8.0", func(t *testing.T, writer, reader *build) {
+		hosts := newCluster(t, nil, tree, tree)
+		dir, peer := hosts[0].workspace("join-all.tf"), "-var=peer=n2/"+hosts[1].bind()
+		writer.terraform(t, dir, "apply", "-auto-approve", peer).ok(t)
+		reader.terraform(t, dir, "plan", "-detailed-exitcode", peer).ok(t, "No changes")
+	})
+}
+
 // Neither the invitation nor the founding may be repeated: each would make another cluster.
 func TestTerraformCluster(t *testing.T) {
 	bothWaysWith(t, "invite", func(t *testing.T, writer, reader *build) {
@@ -132,6 +142,9 @@ func TestCloudInit(t *testing.T) {
 			if strings.Contains(read(t, dir+"/host/variables.tf"), `"key_commands"`) {
 				write(t, dir, "host-keys.tf", read(t, own("testdata", "host-keys.tf")))
 			}
+		}
+		if b.since("0.8.0") {
+			write(t, dir, "host-smoke.tf", read(t, own("testdata", "host-smoke.tf")))
 		}
 		// As docs/upgrade.md says. The module "defaults" does not follow it.
 		if strings.Contains(read(t, dir+"/module/variables.tf"), `"start_limit"`) {

@@ -14,34 +14,50 @@ import (
 
 // TestRollingUpgrade changes one host at a time from a release to the tree, back, and up again.
 // The agents have default settings but for their addresses, seeds, cluster name and key.
+//
+// Each identity runs with one order of the hosts. The build tag long adds the other order.
 func TestRollingUpgrade(t *testing.T) {
 	t.Parallel()
-	for _, release := range releases {
-		for name, identity := range map[string]object{
-			"plain":        nil,
-			"name":         {"cluster": "prod"},
-			"key":          {"encrypt_key": newKey()},
-			"name and key": {"cluster": "prod", "encrypt_key": newKey()},
-		} {
-			for _, first := range []string{"seeds first", "seeds last"} {
-				parallel(t, release.name+","+name+","+first, func(t *testing.T) {
-					f := newFleet(t, release, identity)
-					order := slices.Clone(f.hosts)
-					if first == "seeds last" {
-						slices.Reverse(order)
-					}
-					steps := []*build{tree, release}
-					// A release without entries cannot send the newest ones to an upgraded host.
-					if release.has(t, "kv") {
-						steps = append(steps, tree)
-					}
-					for _, b := range steps {
-						for _, h := range order {
-							f.change(h, b)
-						}
-					}
+	const seedsFirst, seedsLast = "seeds first", "seeds last"
+	for _, c := range []struct {
+		name, order string
+		identity    object
+	}{
+		{"plain", seedsFirst, nil},
+		{"name", seedsLast, object{"cluster": "prod"}},
+		{"key", seedsLast, object{"encrypt_key": newKey()}},
+		{"name and key", seedsFirst, object{"cluster": "prod", "encrypt_key": newKey()}},
+	} {
+		orders := []string{c.order}
+		if long {
+			orders = []string{seedsFirst, seedsLast}
+		}
+
+		for _, release := range releases {
+			for _, order := range orders {
+				parallel(t, release.name+","+c.name+","+order, func(t *testing.T) {
+					newFleet(t, release, c.identity).upgradeInTurn(release, order == seedsLast)
 				})
 			}
+		}
+	}
+}
+
+// upgradeInTurn changes the hosts from a release to the tree, back, and up again.
+func (f *fleet) upgradeInTurn(release *build, seedsLast bool) {
+	order := slices.Clone(f.hosts)
+	if seedsLast {
+		slices.Reverse(order)
+	}
+
+	steps := []*build{tree, release}
+	// A release without entries cannot send the newest ones to an upgraded host.
+	if release.has(f.t, "kv") {
+		steps = append(steps, tree)
+	}
+	for _, b := range steps {
+		for _, h := range order {
+			f.change(h, b)
 		}
 	}
 }

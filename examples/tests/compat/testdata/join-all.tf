@@ -1,0 +1,6 @@
+variable "peer" { type = string }
+
+resource "gossip_join" "all" {
+  peers       = [var.peer]
+  require_all = true
+}
