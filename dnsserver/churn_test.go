@@ -74,6 +74,9 @@ func (f *fleet) add(i int) {
 // TestDayOfChurn simulates a day in which a member changes, leaves or joins every five seconds
 // while clients send queries. The server's memory must not grow.
 func TestDayOfChurn(t *testing.T) {
+	if testing.Short() {
+		t.Skip("tries many cases")
+	}
 	synctest.Test(t, func(t *testing.T) {
 		const members = 200
 		f := newFleet(t, members, 1)

@@ -73,6 +73,9 @@ func TestSerial(t *testing.T) {
 // TestUpdateEqualsRebuild: a zone after many updates answers like one built at once, and older
 // generations do not change.
 func TestUpdateEqualsRebuild(t *testing.T) {
+	if testing.Short() {
+		t.Skip("tries many cases")
+	}
 	t.Parallel()
 	rng := rand.New(rand.NewPCG(1, 2))
 	pick := func(from ...string) string { return from[rng.IntN(len(from))] }

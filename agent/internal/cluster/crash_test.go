@@ -77,6 +77,9 @@ func (b *bubble) logHistories(recent time.Duration) {
 }
 
 func TestRestartIsNoFailure(t *testing.T) {
+	if testing.Short() {
+		t.Skip("simulates a cluster")
+	}
 	withCluster(t, 10, nil, func(t *testing.T, b *bubble) {
 		failed := b.watchFailures()
 		for i := range 100 {

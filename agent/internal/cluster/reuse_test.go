@@ -26,6 +26,9 @@ func (h *hosts) lists(i int, want ...string) {
 
 // Host 3 leaves the cluster of the hosts 0 to 2, and its address goes to the cluster of 10 and 11.
 func TestReusedAddressMergesNothing(t *testing.T) {
+	if testing.Short() {
+		t.Skip("simulates a cluster")
+	}
 	t.Parallel()
 	for name, around := range map[string]func(h *hosts, reuse func()){
 		"restart after the leave": func(h *hosts, reuse func()) {

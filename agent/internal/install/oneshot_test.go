@@ -16,6 +16,9 @@ const (
 func exitWithError(c *compose.Container) { exit(c, 1) }
 
 func TestReleaseInEachField(t *testing.T) {
+	if testing.Short() {
+		t.Skip("tries many cases")
+	}
 	t.Parallel()
 	for _, field := range migrationStampFields {
 		t.Run(field, func(t *testing.T) {

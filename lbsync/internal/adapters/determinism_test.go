@@ -23,6 +23,9 @@ func (nowhere) Save(any) error         { return nil }
 
 // TestSameMembersSameBytes: the generated files do not depend on the order of the members.
 func TestSameMembersSameBytes(t *testing.T) {
+	if testing.Short() {
+		t.Skip("tries many cases")
+	}
 	t.Parallel()
 	var members []api.Member
 	for i := range 40 {

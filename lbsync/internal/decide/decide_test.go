@@ -190,6 +190,9 @@ func TestUpdateIsReported(t *testing.T) {
 //   - While the list of members may be wrong, only servers that left or drain are removed.
 //   - At the end, the servers are those that the members request.
 func TestRandomHistories(t *testing.T) {
+	if testing.Short() {
+		t.Skip("tries many cases")
+	}
 	t.Parallel()
 	for seed := range uint64(400) {
 		rnd := rand.New(rand.NewPCG(seed, 7))

@@ -220,6 +220,9 @@ func (c *cluster) fire(n int, pause, limit time.Duration) (reach []time.Duration
 
 // Events arrive twenty times sooner than with Serf's timing, and need no more bytes.
 func TestEventsAtOnce(t *testing.T) {
+	if testing.Short() {
+		t.Skip("simulates a cluster")
+	}
 	t.Parallel()
 	const members, events = 40, 20
 	measure := func(profile string) (median time.Duration, bytes uint64) {
@@ -308,6 +311,9 @@ var (
 // If a member stops for a moment, it is not marked as failed, even with packet loss. This depends
 // on chance: about one of 300 stalls causes a failure. Two of five would be an error.
 func TestStallIsNoFailure(t *testing.T) {
+	if testing.Short() {
+		t.Skip("simulates a cluster")
+	}
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 30, "lan")

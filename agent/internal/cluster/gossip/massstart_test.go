@@ -124,6 +124,9 @@ func TestMassStartFollowsReportsOfSilentHosts(t *testing.T) {
 }
 
 func TestMassStartSendsLess(t *testing.T) {
+	if testing.Short() {
+		t.Skip("simulates a cluster")
+	}
 	t.Parallel()
 	sent := func(late time.Duration) (during, after int) {
 		synctest.Test(t, func(t *testing.T) {

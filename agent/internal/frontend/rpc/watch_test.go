@@ -156,6 +156,9 @@ func only(members []api.Member, services []string) []api.Member {
 
 // The view that a Watcher builds from changes equals the full list, also if it skips revisions.
 func TestWatchEqualsList(t *testing.T) {
+	if testing.Short() {
+		t.Skip("tries many cases")
+	}
 	t.Parallel()
 	for seed := range uint64(12) {
 		synctest.Test(t, func(t *testing.T) {

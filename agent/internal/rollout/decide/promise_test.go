@@ -17,6 +17,9 @@ import (
 // are changing than the limit, apart from those that were lost in the middle of their step. When the
 // faults end, all members have one value and no drain, or the rollout is paused.
 func TestPromise(t *testing.T) {
+	if testing.Short() {
+		t.Skip("tries many cases")
+	}
 	t.Parallel()
 	ends := map[api.RolloutState]int{}
 	for seed := range uint64(400) {

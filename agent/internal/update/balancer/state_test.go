@@ -112,6 +112,9 @@ func (f failedSince) Assess([]*view.Member) (a view.Assessment) {
 }
 
 func TestProblemsOnAnotherMember(t *testing.T) {
+	if testing.Short() {
+		t.Skip("simulates a cluster")
+	}
 	type step func(*watched)
 	reports := func(level api.Level, text string) step {
 		return func(w *watched) {
