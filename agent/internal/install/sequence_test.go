@@ -149,6 +149,7 @@ func TestSequences(t *testing.T) {
 	needUnix(t)
 	count := 100
 	if testing.Short() {
+		t.Attr("short", "shortened")
 		count = 10
 	}
 	var sum sequenceCounts

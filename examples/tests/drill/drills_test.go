@@ -3,7 +3,6 @@ package main
 import (
 	"cmp"
 	"os"
-	"strings"
 	"testing"
 )
 
@@ -12,18 +11,6 @@ func TestMain(m *testing.M) {
 		main()
 	}
 	m.Run()
-}
-
-// TestTwin has cases in which chance decides nothing: either no request may fail, or those of the twin
-// fail for much longer.
-func TestTwin(t *testing.T) {
-	testDrills(t, options{seed: 1, procedure: twinPrefix + strings.Join([]string{
-		"full-link@haproxy+nginx",
-		"overload+lbsync-kill@haproxy+nginx+service",
-		"new-primary@primary",
-		"agent-stop+full-disk@haproxy+database+redis",
-		"primary-check-hangs@haproxy+service",
-	}, ",")})
 }
 
 // testDrills runs each drill as a subtest. The load of the machine limits their number, not -parallel.

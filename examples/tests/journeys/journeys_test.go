@@ -33,7 +33,7 @@ type journey struct {
 
 // faultsJourney takes the set-up through faults and ordinary work. A step takes those requests from
 // the load that may fail, and judges them. No other request may fail. Each step ends with a green
-// status. Only the long run has the steps that mostly wait for a report.
+// status.
 func (c *cluster) faultsJourney() {
 	j := &journey{cluster: c}
 	j.setUp()
@@ -43,22 +43,13 @@ func (c *cluster) faultsJourney() {
 		{"power cut", j.powerCut}, {"frozen host", j.frozenHost}, {"upgrade", j.upgradeAll},
 		{"reboot of load balancers", j.rebootBalancers},
 		{"stopped load balancers", j.stoppedBalancers},
-	})
-	// Outages do not follow each other, because a fault that returns soon is reported sooner.
-	if long {
-		j.take([]step{{"names in containers", j.namesInContainers}, {"rejected files", j.rejectedFiles}})
-	}
-	j.take([]step{{"deploys", j.deploys}})
-	if long {
-		j.take([]step{{"closed port", j.closedPort}, {"warnings", j.warnings}})
-	}
-	j.take([]step{
+		// Outages do not follow each other, because a fault that returns soon is reported sooner.
+		{"names in containers", j.namesInContainers}, {"rejected files", j.rejectedFiles},
+		{"deploys", j.deploys}, {"closed port", j.closedPort}, {"warnings", j.warnings},
 		{"short tokens", j.shortTokens}, {"replaced seed", j.replacedSeed},
 		{"reboot of a web host", j.rebootWebHost}, {"poweroff of all hosts", j.powerOffAll},
+		{"rest", j.rest},
 	})
-	if long {
-		j.take([]step{{"rest", j.rest}})
-	}
 }
 
 type step struct {

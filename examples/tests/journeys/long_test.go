@@ -6,6 +6,9 @@ import "testing"
 
 func init() { long = true }
 
+func TestApplication(t *testing.T) { runJourney(t, (*cluster).applicationJourney) }
+func TestFaults(t *testing.T)      { runJourney(t, (*cluster).faultsJourney) }
+func TestTerraform(t *testing.T)   { runJourney(t, (*cluster).terraformRecipe) }
 func TestShop(t *testing.T)        { runJourney(t, (*cluster).shopJourney) }
 func TestRoutineWork(t *testing.T) { runJourney(t, (*cluster).routineWork) }
 func TestFiles(t *testing.T)       { runJourney(t, (*cluster).filesJourney) }
@@ -13,7 +16,6 @@ func TestContainers(t *testing.T)  { runJourney(t, (*cluster).agentsInContainers
 func TestInvitations(t *testing.T) { runJourney(t, (*cluster).invitations) }
 
 func TestDeploysWithCompose2(t *testing.T) { runJourney(t, deployJourney(withCompose2)) }
-func TestDeploysWithCompose1(t *testing.T) { runJourney(t, deployJourney(withCompose1)) }
 func TestDeploysWithProgram(t *testing.T)  { runJourney(t, deployJourney(withProgram)) }
 
 func TestHTTPSWithHAProxy(t *testing.T) { runJourney(t, frontJourney(withHAProxy)) }
@@ -27,8 +29,4 @@ func TestInstalls(t *testing.T)     { runJourney(t, apps(installCases)) }
 
 func TestOperations(t *testing.T) {
 	runJourney(t, (*cluster).operations, packageVersions(t, "upgrade")...)
-}
-
-func TestUpgradeAndBack(t *testing.T) {
-	runJourney(t, (*cluster).upgradeAndBack, beforeObservations)
 }

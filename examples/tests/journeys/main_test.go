@@ -34,7 +34,7 @@ func allJourneysSelected() bool {
 			return false
 		}
 	}
-	return long && !testing.Short()
+	return long
 }
 
 // runJourney runs a journey on fresh hosts, which have the packages of this tree and of the earlier
@@ -56,7 +56,4 @@ func runJourney(t *testing.T, journey func(*cluster), earlier ...string) {
 	manual.add(c)
 }
 
-func TestTutorial(t *testing.T)    { runJourney(t, (*cluster).tour) }
-func TestApplication(t *testing.T) { runJourney(t, (*cluster).applicationJourney) }
-func TestFaults(t *testing.T)      { runJourney(t, (*cluster).faultsJourney) }
-func TestTerraform(t *testing.T)   { runJourney(t, (*cluster).terraformRecipe) }
+func TestTutorial(t *testing.T) { runJourney(t, (*cluster).tour) }

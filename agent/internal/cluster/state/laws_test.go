@@ -354,6 +354,7 @@ func TestConvergence(t *testing.T) {
 	t.Parallel()
 	seeds := 300
 	if testing.Short() {
+		t.Attr("short", "shortened")
 		seeds = 30
 	}
 	for seed := range seeds {

@@ -114,6 +114,10 @@ func TestErrorRule(t *testing.T) {
 
 // run checks a row for some numbers of hosts, and for each rate.
 func (row errorRow) run(t *testing.T, hosts ...int) {
+	if testing.Short() {
+		t.Attr("short", "shortened")
+	}
+
 	var figures []string
 	for _, row.hosts = range hosts {
 		for _, row.rate = range []float64{0.2, 1, 3, 10, 100} {

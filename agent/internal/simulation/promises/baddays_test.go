@@ -152,7 +152,7 @@ func (a *application) installs() string {
 }
 
 func TestNoCommandMakesABadDayWorse(t *testing.T) {
-	for _, seed := range fixedSeeds() {
+	for _, seed := range fixedSeeds(t) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { generateBadDay(seed).live(t, func(*testing.T, *application, dayResult) {}) })
 	}
 }

@@ -35,7 +35,11 @@ func TestMain(m *testing.M) {
 
 // fixedSeeds returns all 260 seeds, or a sample. Each sample has all arrangements and last digits, and
 // that of 30 also has a large cluster. The race detector makes a seed ten times as expensive.
-func fixedSeeds() (seeds []uint64) {
+func fixedSeeds(t *testing.T) (seeds []uint64) {
+	if testing.Short() {
+		t.Attr("short", "shortened")
+	}
+
 	info, _ := debug.ReadBuildInfo()
 	count, stride := uint64(30), uint64(9)
 	switch {
@@ -51,7 +55,7 @@ func fixedSeeds() (seeds []uint64) {
 }
 
 func TestSeeds(t *testing.T) {
-	for _, seed := range fixedSeeds() {
+	for _, seed := range fixedSeeds(t) {
 		if !t.Run(fmt.Sprint(seed), func(t *testing.T) { verify(t, generate(seed)) }) {
 			return // shrinking takes long
 		}

@@ -79,7 +79,7 @@ func liveSharedDay(t *testing.T, seed uint64) {
 }
 
 func TestSharedDaySeeds(t *testing.T) {
-	for _, seed := range fixedSeeds() {
+	for _, seed := range fixedSeeds(t) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { liveSharedDay(t, seed) })
 	}
 }

@@ -38,10 +38,11 @@ type event struct {
 // result is the end of a test, or a failure of a package or command.
 type result struct {
 	testID
-	Action   string
-	Seconds  float64
-	Output   string `json:",omitempty"`
-	Expected bool   `json:",omitempty"` // the skip does not fail CI
+	Action    string
+	Seconds   float64
+	Output    string `json:",omitempty"`
+	Expected  bool   `json:",omitempty"` // the skip does not fail CI
+	Shortened bool   `json:",omitempty"` // the test has more cases without -short
 }
 
 func (r result) failed() bool { return r.Action == fail }
@@ -52,6 +53,7 @@ type running struct {
 	paused       bool
 	concluded    bool // it has printed that it passes or is skipped
 	skipExpected bool
+	shortened    bool
 }
 
 // collector turns the output of a command into results, and prints a line for each package.
@@ -105,9 +107,12 @@ func (c *collector) add(e event) {
 		c.addOutput(e, test)
 	case "pause", "cont":
 		test.paused = e.Action == "pause"
-	case "attr": // a test can call t.Attr("skip", "expected")
-		if e.Key == "skip" {
+	case "attr":
+		switch e.Key {
+		case "skip":
 			test.skipExpected = e.Value == "expected"
+		case "short":
+			test.shortened = e.Value == "shortened"
 		}
 	case pass, fail, skip:
 		delete(c.running, id)
@@ -139,7 +144,7 @@ func (c *collector) addOutput(e event, test *running) {
 }
 
 func (c *collector) endTest(e event, test *running) {
-	r := result{testID: e.testID, Action: e.Action, Seconds: e.Elapsed}
+	r := result{testID: e.testID, Action: e.Action, Seconds: e.Elapsed, Shortened: test.shortened}
 	if e.Action != pass {
 		r.Output = test.output.String()
 		r.Expected = c.short || test.skipExpected

@@ -2,9 +2,11 @@
 //
 //	report FILE COMMAND...   run a command such as "go test -json", and append its results to FILE
 //	report FILE              print the summary, and exit with 1 unless the run has passed
+//	report -unfinished FILE  print the package and name of each test that was skipped or shortened
 //
 // It owns the rule for skips. A test that lacks root or a program only calls Skip. With CI=true, that
 // fails the run, unless the command has -short or the test has called t.Attr("skip", "expected").
+// A test that tries fewer cases under -short calls t.Attr("short", "shortened").
 package main
 
 import (
@@ -20,9 +22,18 @@ import (
 
 func main() {
 	if len(os.Args) < 2 {
-		fmt.Fprintln(os.Stderr, "usage: report FILE [COMMAND...]")
+		fmt.Fprintln(os.Stderr, "usage: report FILE [COMMAND...] | report -unfinished FILE")
 		os.Exit(2)
 	}
+	if len(os.Args) == 3 && os.Args[1] == "-unfinished" {
+		results, err := load(os.Args[2])
+		exitOnError(err)
+		for _, id := range unfinished(results) {
+			fmt.Println(id.Package, id.Test)
+		}
+		return
+	}
+
 	file := os.Args[1]
 	command := os.Args[2:]
 	if len(command) > 0 {

@@ -36,7 +36,7 @@ import (
 	"github.com/gossip/gossip/agent/service"
 )
 
-var largeAgents = flag.Int("large-agents", 1000, "number of agents in TestLargeCluster")
+var largeAgents = flag.Int("large-agents", 0, "run TestLargeCluster with this number of agents")
 
 // Each of the services has an instance on a twentieth of the hosts. The first one is deployed.
 const largeServices, servicesEach, largeBatch, deployedService = 100, 5, 100, "service-0"
@@ -45,6 +45,11 @@ const largeGCPercent, largeMemory = 300, 15 << 30
 
 // TestLargeCluster is in no run of .ci/test, because of its memory; see docs/internals/scale.md.
 func TestLargeCluster(t *testing.T) {
+	if *largeAgents == 0 {
+		t.Attr("skip", "expected")
+		t.Skip("runs only with -large-agents")
+	}
+
 	defer debug.SetGCPercent(debug.SetGCPercent(largeGCPercent))
 	defer debug.SetMemoryLimit(debug.SetMemoryLimit(largeMemory))
 	clustertest.WithFleet(t, func(t *testing.T, f clustertest.Fleet) {
