@@ -4,7 +4,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hashicorp/terraform-plugin-go/tfprotov6"
 	"github.com/hashicorp/terraform-plugin-go/tftypes"
 
 	"github.com/gossip/gossip/agent"
@@ -42,19 +41,28 @@ func TestImportWithoutAgentFails(t *testing.T) {
 		"gossip_deploy": "web", "gossip_entry": "k", "gossip_external_service": "rds/db", "gossip_join": "n1",
 		"gossip_key": key, "gossip_primary_key": importedPrimary, "gossip_tags": "n1",
 	} {
-		c := newCore(t, kind, loopback.Addr(t))
-		s := c.configure()
-		resp, err := s.server.ImportResourceState(t.Context(), &tfprotov6.ImportResourceStateRequest{TypeName: kind, ID: id})
-		if err != nil {
-			t.Fatal(err)
+		_, errs := newCore(t, kind, loopback.Addr(t)).tryImport(id)
+		if !strings.Contains(errs, "Check that the agent is running") {
+			t.Errorf("the errors of %s are %q", kind, errs)
 		}
-		var errs strings.Builder
-		if !c.failed(resp.Diagnostics, &errs) {
-			imported := resp.ImportedResources[0]
-			c.read(s, object{value: c.decode(s, imported.State), private: imported.Private}, &errs)
-		}
-		if !strings.Contains(errs.String(), "Check that the agent is running") {
-			t.Errorf("the errors of %s are %q", kind, &errs)
+	}
+}
+
+// Only a resource that has left something on the agent needs it to be destroyed.
+func TestDestroyWithoutAgent(t *testing.T) {
+	t.Parallel()
+	agent, key, primary := newKeyCores(t)
+	tags := newCore(t, "gossip_tags", agent.Addr())
+	key.applies(toCreate, keyOf(firstKey, "1"))
+	primary.applies(toCreate, primaryOf(t, oldKey))
+	tags.applies(toCreate, `"tags": {"role": "web"}`)
+
+	agent.Stop()
+	primary.destroys()
+	for _, c := range []*core{key, tags} {
+		wantError(t, c.apply(nil), "Check that the agent is running")
+		if len(c.state) != 1 {
+			t.Errorf("%s is no longer in the state", c.kind)
 		}
 	}
 }

@@ -1,6 +1,9 @@
 package provider
 
 import (
+	"cmp"
+	"context"
+	"fmt"
 	"iter"
 	"maps"
 	"math/rand/v2"
@@ -17,16 +20,21 @@ import (
 
 // core replaces Terraform for one type of resource: it reads, plans, plans again during apply,
 // and destroys and creates in any order. It takes milliseconds, Terraform takes seconds.
-// endtoend_tags_test.go runs some of the same sequences with Terraform.
+// Like Terraform, it rejects a plan that contradicts the configuration, and a result that
+// contradicts the plan. endtoend_tags_test.go runs some of the same sequences with Terraform.
 type core struct {
 	t        *testing.T
 	kind     string
 	address  string
+	settings string // the other arguments of the provider block, as JSON fields; by default noRetries
 	handover time.Duration
 	rand     *rand.Rand
 	state    map[string]object // by address of the resource
 	deposed  []object          // replaced, and not destroyed yet
 	warnings strings.Builder
+	ctx      context.Context // of the changes of an apply; by default that of the test
+	// afterPlan runs once, between the next plan and its apply.
+	afterPlan func()
 	// interrupted ends the next apply before some of its changes, as Ctrl-C does.
 	interrupted bool
 	// overlap starts all changes of an apply at once. Their order is then not repeatable.
@@ -56,13 +64,20 @@ type step struct {
 	old             object
 }
 
+func newCore(t *testing.T, kind, address string) *core {
+	return &core{t: t, kind: kind, address: address, rand: rand.New(rand.NewPCG(1, 2)), state: map[string]object{}}
+}
+
+// noRetries in the provider block makes failures quick.
+const noRetries = `"retry": {"max": 0}`
+
 // configure starts a provider, as Terraform does for planning and again for applying.
 func (c *core) configure() served {
 	s := served{t: c.t, server: providerserver.NewProtocol6(&gossipProvider{version: "test", handover: c.handover})()}
-	retry := map[string]tftypes.Type{"max": tftypes.Number, "min_wait": tftypes.String, "max_wait": tftypes.String}
-	s.configure(map[string]tftypes.Value{"address": text(c.address), "retry": tftypes.NewValue(tftypes.Object{AttributeTypes: retry}, map[string]tftypes.Value{
-		"max": tftypes.NewValue(tftypes.Number, 0), "min_wait": tftypes.NewValue(tftypes.String, nil), "max_wait": tftypes.NewValue(tftypes.String, nil),
-	})})
+	config := jsonConfig(fmt.Sprintf(`"address": %q, %s`, c.address, cmp.Or(c.settings, noRetries)))
+	if complaint := s.setUp(config); complaint != "" {
+		c.t.Fatal(complaint)
+	}
 	return s
 }
 
@@ -98,7 +113,7 @@ func (c *core) failed(diagnostics []*tfprotov6.Diagnostic, errs *strings.Builder
 			bad = true
 			errs.WriteString(d.Summary + ": " + d.Detail + "\n")
 		} else {
-			c.warnings.WriteString(d.Detail + "\n")
+			c.warnings.WriteString(d.Summary + ": " + d.Detail + "\n")
 		}
 	}
 	return bad
@@ -120,13 +135,16 @@ func (c *core) plan(s served, prior tftypes.Value, private []byte, b block, errs
 			value = tftypes.NewValue(kind.AttributeTypes[attribute.Name], nil)
 		}
 		config[attribute.Name], proposed[attribute.Name] = value, value
-		if was, exists := old[attribute.Name]; exists && !set && attribute.Computed {
+		if was, exists := old[attribute.Name]; exists && value.IsNull() && attribute.Computed {
 			proposed[attribute.Name] = was
 		}
 	}
 	for _, nested := range s.schemas.ResourceSchemas[c.kind].Block.BlockTypes {
-		absent := tftypes.NewValue(nested.ValueType(), nil)
-		config[nested.TypeName], proposed[nested.TypeName] = absent, absent
+		value, set := b.arguments[nested.TypeName]
+		if !set {
+			value = tftypes.NewValue(nested.ValueType(), nil)
+		}
+		config[nested.TypeName], proposed[nested.TypeName] = value, value
 	}
 	resp, err := s.server.PlanResourceChange(c.t.Context(), &tfprotov6.PlanResourceChangeRequest{
 		TypeName: c.kind, PriorState: c.dynamic(s, prior), PriorPrivate: private,
@@ -138,19 +156,51 @@ func (c *core) plan(s served, prior tftypes.Value, private []byte, b block, errs
 	if c.failed(resp.Diagnostics, errs) {
 		return planned, false
 	}
-	return object{
-		value: c.decode(s, resp.PlannedState), private: resp.PlannedPrivate, config: tftypes.NewValue(kind, config), replace: len(resp.RequiresReplace) > 0,
-	}, true
+	planned = object{value: c.decode(s, resp.PlannedState), private: resp.PlannedPrivate, config: tftypes.NewValue(kind, config)}
+
+	// Terraform ignores a demand for a replacement if the attribute that it names has not changed.
+	planned.replace = slices.ContainsFunc(resp.RequiresReplace, func(path *tftypes.AttributePath) bool {
+		name, _ := path.NextStep().(tftypes.AttributeName)
+		return !attributeOf(c.t, planned, string(name)).Equal(old[string(name)])
+	})
+	c.checkPlan(s, old, planned)
+	return planned, true
 }
 
-// apply applies a configuration. It returns the errors, or "" after a success.
-func (c *core) apply(blocks map[string]block) string {
+// checkPlan checks that a plan has each argument as configured. If both the configuration and the
+// state have a value, it may also keep the latter. Nested arguments are not checked.
+func (c *core) checkPlan(s served, old map[string]tftypes.Value, planned object) {
+	for _, attribute := range s.schemas.ResourceSchemas[c.kind].Block.Attributes {
+		if attribute.Computed || attribute.WriteOnly || attribute.NestedType != nil {
+			continue
+		}
+		got := attributeOf(c.t, planned, attribute.Name)
+		want := attributeOf(c.t, object{value: planned.config}, attribute.Name)
+		kept := !want.IsNull() && !got.IsNull() && got.Equal(old[attribute.Name])
+		if !kept && !got.Equal(want) {
+			c.t.Errorf("%s is planned as %v, but configured as %v", attribute.Name, got, want)
+		}
+	}
+}
+
+// checkResult checks that a change has kept what its plan has shown, and has left nothing unknown.
+func (c *core) checkResult(planned, result object) {
+	for name, want := range valueAs[map[string]tftypes.Value](c.t, planned.value) {
+		got := attributeOf(c.t, result, name)
+		if !got.IsFullyKnown() || want.IsFullyKnown() && !got.Equal(want) {
+			c.t.Errorf("%s is %v, but was planned as %v", name, got, want)
+		}
+	}
+}
+
+// planAll refreshes the state, and plans a configuration in any order. It returns the changes, or
+// the errors.
+func (c *core) planAll(blocks map[string]block) ([]step, string) {
 	c.t.Helper()
 	var errs strings.Builder
 	s := c.configure()
 	none := tftypes.NewValue(c.block(s), nil)
 
-	// Plan, in any order.
 	var actions []step
 	names := slices.Sorted(maps.Keys(blocks))
 	for name := range c.state {
@@ -205,11 +255,28 @@ func (c *core) apply(blocks map[string]block) string {
 			actions = append(actions, step{name: name, block: b, old: old})
 		}
 	}
-	if errs.Len() > 0 {
-		return errs.String()
+	return actions, errs.String()
+}
+
+// apply applies a configuration. It returns the errors, or "" after a success.
+func (c *core) apply(blocks map[string]block) string {
+	c.t.Helper()
+	actions, errs := c.planAll(blocks)
+	if errs != "" {
+		return errs
+	}
+	return c.applyPlan(actions)
+}
+
+// applyPlan makes the changes with a new provider, and in any order. It returns the errors.
+func (c *core) applyPlan(actions []step) string {
+	c.t.Helper()
+	if c.afterPlan != nil {
+		c.afterPlan()
+		c.afterPlan = nil
 	}
 
-	// Apply, with a new provider, and in any order.
+	var errs strings.Builder
 	c.rand.Shuffle(len(actions), func(i, j int) { actions[i], actions[j] = actions[j], actions[i] })
 	c.deposed = nil
 	var started []step
@@ -310,7 +377,7 @@ func (c *core) change(s served, name string, prior, planned object, mu *sync.Mut
 	if planned.value.IsNull() {
 		private, planned.config = prior.private, planned.value
 	}
-	resp, err := s.server.ApplyResourceChange(c.t.Context(), &tfprotov6.ApplyResourceChangeRequest{
+	resp, err := s.server.ApplyResourceChange(cmp.Or(c.ctx, c.t.Context()), &tfprotov6.ApplyResourceChangeRequest{
 		TypeName: c.kind, PriorState: c.dynamic(s, prior.value), PlannedState: c.dynamic(s, planned.value), PlannedPrivate: private,
 		Config: c.dynamic(s, planned.config),
 	})
@@ -322,6 +389,9 @@ func (c *core) change(s served, name string, prior, planned object, mu *sync.Mut
 	}
 	bad := c.failed(resp.Diagnostics, errs)
 	now := object{value: c.decode(s, resp.NewState), private: resp.Private, tainted: bad && prior.value.IsNull()}
+	if !bad {
+		c.checkResult(planned, now)
+	}
 	switch {
 	case name == "" && !now.value.IsNull():
 		c.deposed = append(c.deposed, now)

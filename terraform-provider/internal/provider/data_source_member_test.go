@@ -1,40 +1,17 @@
 package provider
 
-import (
-	"testing"
+import "testing"
 
-	"github.com/hashicorp/terraform-plugin-testing/helper/resource"
-)
-
-func TestAccMember(t *testing.T) {
+func TestMember(t *testing.T) {
 	t.Parallel()
-	agent := fleet(t)
-	config := func(arguments string) string {
-		return provided(agent, "data \"gossip_member\" \"one\" {\n"+arguments+"\n}\n")
-	}
-	const one = "data.gossip_member.one"
-	apply(t,
-		resource.TestStep{Config: config(`name = "web"`), ExpectError: saying("n1 does not know a member with this name")},
-		resource.TestStep{Config: config(`name = "web-3"`), ExpectError: saying("n1 sees it as failed")},
-		resource.TestStep{
-			Config:      config("name = \"web-3\"\n wait = { poll = \"10ms\" }\n timeouts = { read = \"1ms\" }"),
-			ExpectError: saying("0 of 1 members after"),
-		},
-		resource.TestStep{
-			Config: config("name = \"web-3\"\n status = \"failed\""),
-			Check:  resource.TestCheckResourceAttr(one, "endpoint", "10.0.0.3:7946"),
-		},
-		resource.TestStep{
-			Config: config("name = \"web-1\"\n wait = {}"),
-			Check: resource.ComposeAggregateTestCheckFunc(
-				resource.TestCheckResourceAttr(one, "observer", "n1"),
-				resource.TestCheckResourceAttr(one, "status", "alive"),
-				resource.TestCheckResourceAttr(one, "address", "2001:db8::1"),
-				resource.TestCheckResourceAttr(one, "port", "7947"),
-				resource.TestCheckResourceAttr(one, "endpoint", "[2001:db8::1]:7947"),
-				resource.TestCheckResourceAttr(one, "tags.zone", "a"),
-				resource.TestCheckResourceAttr(one, "protocol", "5"),
-			),
-		},
-	)
+	s := serve(t, fleet(t))
+	s.readFails("gossip_member", `"name": "web"`, "n1 does not know a member with this name")
+	s.readFails("gossip_member", `"name": "web-3"`, "n1 sees it as failed")
+	s.readFails("gossip_member", `"name": "web-3", "wait": {"poll": "10ms"}, "timeouts": {"read": "1ms"}`, "0 of 1 members after")
+
+	s.reads("gossip_member", `"name": "web-3", "status": "failed"`, attributes{"endpoint": "10.0.0.3:7946"})
+	s.reads("gossip_member", `"name": "web-1", "wait": {}`, attributes{
+		"observer": "n1", "status": "alive", "address": "2001:db8::1", "port": "7947",
+		"endpoint": "[2001:db8::1]:7947", "tags.zone": "a", "protocol": "5",
+	})
 }

@@ -3,12 +3,10 @@ package provider
 import (
 	"maps"
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/hashicorp/terraform-plugin-go/tfprotov6"
 	"github.com/hashicorp/terraform-plugin-go/tftypes"
-	"github.com/hashicorp/terraform-plugin-testing/helper/resource"
 
 	"github.com/gossip/gossip/agent/api"
 )
@@ -101,7 +99,7 @@ func TestNullElements(t *testing.T) {
 	}
 	for name, schema := range s.schemas.ResourceSchemas {
 		if name == "gossip_external_service" {
-			continue // it needs a real agent: TestAccExternalService has its null elements
+			continue // it needs a real agent: TestExternalService has its null elements
 		}
 		arguments, n := withNull(schema.Block, given[name])
 		if n == 0 {
@@ -130,7 +128,7 @@ func TestNullElements(t *testing.T) {
 	if len(seen) != 11 {
 		t.Errorf("only these have collections of strings: %v", seen)
 	}
-	if err := tagged(agent, "role=web zone=a")(nil); err != nil {
+	if err := checkTags(agent, "role=web zone=a"); err != nil {
 		t.Error(err)
 	}
 	for _, query := range agent.Requests().Queries {
@@ -138,40 +136,4 @@ func TestNullElements(t *testing.T) {
 			t.Errorf("a null element is a filter: %+v", query)
 		}
 	}
-}
-
-// This tests the provider block, nested arguments and functions with Terraform, and a variable that
-// is not set.
-func TestAccNullElements(t *testing.T) {
-	t.Parallel()
-	agent := newFakeAgent(t, "n1", "")
-	agent.Answer(func(api.QueryRequest) map[string]string { return map[string]string{"n1": "ok"} })
-	config := func(zone, more string) string {
-		return `
-provider "gossip" {
-  addresses = [null, "` + agent.Addr() + `"]
-}
-variable "zone" {
-  type    = string
-  default = ` + zone + `
-}
-resource "gossip_tags" "t" {
-  tags = { "svc:web" = "8080", zone = var.zone` + more + ` }
-}
-resource "gossip_event" "e" {
-  name     = "deploy"
-  triggers = { zone = var.zone }
-  gate     = { query = "deployed", filter_tags = { zone = var.zone }, min_percent = 1 }
-}
-`
-	}
-	apply(t,
-		resource.TestStep{Config: config("null", ""), Check: tagged(agent, "svc:web=8080")},
-		resource.TestStep{Config: config("null", ""), PlanOnly: true},
-		resource.TestStep{Config: config("null", ", dc = null"), PlanOnly: true}, // it means the same
-		resource.TestStep{Config: strings.ReplaceAll(config(`"a"`, ""), "filter_tags = { zone = var.zone }", "filter_tags = {}"), Check: tagged(agent, "svc:web=8080 zone=a")},
-		resource.TestStep{Config: config("null", ""), Check: tagged(agent, "svc:web=8080")},
-		resource.TestStep{Config: strings.ReplaceAll(config("null", ""), `"svc:web" = "8080",`, ""), Check: tagged(agent, "")},
-		resource.TestStep{Config: strings.ReplaceAll(config("null", ""), `"svc:web" = "8080",`, ""), PlanOnly: true},
-	)
 }

@@ -9,10 +9,10 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/gossip/gossip/agent"
 	"github.com/gossip/gossip/agent/agenttest"
-	"github.com/gossip/gossip/agent/agenttest/loopback"
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/client"
 )
@@ -55,15 +55,40 @@ func (d deployed) byCommand(req client.DeployRequest) {
 	}
 }
 
-func TestDeployLife(t *testing.T) {
+func TestDeployNamesOverriddenGuards(t *testing.T) {
 	t.Parallel()
 	d := newDeployed(t)
-	d.configure("latest", "")
-	d.expect("plan", "Error: The deploy is not valid", `"latest" is no release`)
-	d.configure("v1", `wait_for_hosts = "0s"`)
-	d.expect(applyNow, "Error: The deploy has not succeeded", "sudo gossip service init web")
+	for _, a := range d.agents {
+		d.register(a)
+	}
+	d.configure("v1", "min_hosts = 2")
+	d.expect(applyNow, "1 added")
 
-	// The services appear while the apply waits.
+	if err := d.client.ServiceMaintenance(t.Context(), api.ServiceMaintenanceRequest{ID: "web", On: true}); err != nil {
+		t.Fatal(err)
+	}
+	d.configure("v2", "force = true")
+	d.expect(applyNow, "1 changed", "Warning: force has overridden guards", "guard last-instance, which protects traffic")
+}
+
+func TestDeployWaitsForOtherRollouts(t *testing.T) {
+	t.Parallel()
+	d := newDeployed(t)
+	d.register(d.agents[0])
+	d.register(d.agents[1])
+	for i := range 16 {
+		name := fmt.Sprint("other", i)
+		if _, err := d.agents[0].ServiceRegister(t.Context(), api.ServiceRegisterRequest{Definition: fmt.Appendf(nil, `{"name": %q, "port": 81}`, name)}); err != nil {
+			t.Fatal(err)
+		}
+		options := api.RolloutOptions{Service: name, Watch: new(api.Duration(time.Hour)), NoDrain: true, Force: true}
+		if _, err := d.client.RolloutStart(t.Context(), api.RolloutStartRequest{Key: name, Value: []byte("1"), Options: options}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	d.configure("v1", "min_hosts = 2\ntimeout = \"1s\"")
+	d.expect(applyNow, "Error: The deploy has not succeeded", "has not started within 1s")
+
 	d.configure("v1", "min_hosts = 2")
 	var out bytes.Buffer
 	log, apply := filepath.Join(d.Dir, "log"), d.command(t, "apply", "-auto-approve")
@@ -72,73 +97,10 @@ func TestDeployLife(t *testing.T) {
 		t.Fatal(err)
 	}
 	logged := func() string { text, _ := os.ReadFile(log); return string(text) }
-	for i, wait := range []string{"no host has a service", "only 1 of 2 hosts"} {
-		agenttest.Poll(t, wait, func() bool { return strings.Contains(logged(), wait) }, logged)
-		d.register(d.agents[i])
+	agenttest.Poll(t, "the wait", func() bool { return strings.Contains(logged(), "16 rollouts have not ended") }, logged)
+	if _, err := d.client.RolloutControl(t.Context(), api.RolloutControlRequest{Key: "other0", Action: api.RolloutAbort}); err != nil {
+		t.Fatal(err)
 	}
 	err := apply.Wait()
-	d.check(out.String(), err, "1 added", "a failure cannot be undone")
-	d.runsOnly("v1", "v1 v1")
-
-	d.configure("bad", "")
-	d.expect(applyNow, "Error: The deploy has not succeeded", "web keeps v1", "cannot unpack")
-	d.runsOnly("v1", "bad v1")
-	d.configure("v2", "min_hosts = 3")
-	d.expect(applyNow, "1 changed", "Only 2 hosts have the service")
-	d.runsOnly("v2", "v2 v2")
-	d.configure("v2", "")
-
-	d.byCommand(client.DeployRequest{Undo: true})
-	d.expect(applyNow, "1 changed", `"v1" -> "v2"`)
-	d.runsOnly("v2", "v1 v1 v2 v2")
-	d.byCommand(client.DeployRequest{Release: "theirs"})
-	d.expect(applyNow, "1 changed", `"theirs" -> "v2"`)
-	d.runsOnly("v2", "theirs theirs v2 v2")
-
-	down := d
-	down.addr = loopback.Addr(t)
-	down.configure("v2", "")
-	d.expect(applyNow, "No changes", "Warning: The deploy could not be read")
-	down.configure("v3", `timeouts = { update = "1s" }`)
-	d.expect(applyNow, "Error: The result of the deploy is not known")
-	d.configure("v3", "")
-	d.expect("plan -refresh=false", `"v2" -> "v3"`)
-	d.configure("v2", "")
-
-	d.expect("destroy -auto-approve", "1 destroyed")
-	d.runsOnly("v2", "")
-	d.expect("import gossip_deploy.web db", "Error: Cannot import non-existent")
-	d.expect("import gossip_deploy.web web", "Import successful")
-	d.expect(applyNow, "0 added, 1 changed") // only the options
-	d.expect("plan", "No changes")
-	d.runsOnly("v2", "")
-}
-
-func TestDeployInterrupted(t *testing.T) {
-	t.Parallel()
-	d := newDeployed(t)
-	d.register(d.agents[0])
-	d.register(d.agents[1])
-	interrupt := func() { d.interruptWith("Error: The result of the deploy is not known")() }
-	d.configure("v1", "min_hosts = 2")
-	interrupt()
-	d.expect(applyNow, "1 added")
-	d.runsOnly("v1", "v1 v1")
-
-	for _, revert := range []string{applyNow, applyNow + " -refresh=false"} {
-		d.configure("v2", `watch = "1h"`)
-		interrupt()
-		d.configure("v1", "min_hosts = 2")
-		d.expect(revert, "1 changed", "false -> true")
-		d.runsOnly("v1", "v2 v1")
-	}
-
-	d.configure("v2", "pause_after = 1\ntimeouts = { update = \"5s\" }")
-	d.expect(applyNow, "Error: The result of the deploy is not known", "The timeout of 5s has passed")
-	d.await("the pause", func(now api.Rollout) bool { return now.NeedsApproval })
-	d.configure("v2", "pause_after = 1")
-	end := d.applyUntilApproval()
-	d.resume()
-	end("1 changed")
-	d.runsOnly("v2", "v2 v2")
+	d.check(out.String(), err, "1 added")
 }

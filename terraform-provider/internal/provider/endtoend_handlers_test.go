@@ -3,6 +3,7 @@
 package provider
 
 import (
+	"encoding/json"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -12,56 +13,6 @@ import (
 	"github.com/gossip/gossip/agent"
 	"github.com/gossip/gossip/agent/agenttest"
 )
-
-// With create_before_destroy, Terraform restores the old resource unless a failed one is saved.
-func TestReturnAfterAFailedEventOrQuery(t *testing.T) {
-	t.Parallel()
-	w := newWorkspace(t)
-	w.UseDevOverrides(t)
-	a := agenttest.Start(t, "n1", func(cfg *agent.Config) {
-		for _, name := range []string{"user:wait", "user:gate", "user:end", "query:install"} {
-			cfg.EventHandlers = append(cfg.EventHandlers,
-				fmt.Sprintf(`%s=v=$(cat); printf '%%s ' "$v" >>%s/%[1]s; [ "$v" != bad ] && echo ok`, name, w.Dir))
-		}
-		cfg.EventHandlers = append(cfg.EventHandlers, "query:echo=cat")
-	})
-	w.Write(t, "main.tf", source+fmt.Sprintf(`
-provider "gossip" { address = %q }
-variable "release" {}
-resource "gossip_event" "wait" {
-  name       = "wait"
-  payload    = var.release
-  wait       = {}
-  on_destroy = { name = "end", payload = var.release }
-}
-resource "gossip_event" "gate" {
-  name    = "gate"
-  payload = var.release
-  gate    = { query = "echo", payload = var.release, expect = "v1", timeout = "1ms", query_timeout = "1m" }
-}
-resource "gossip_query" "install" {
-  name          = "install"
-  payload       = var.release
-  min_responses = 1
-  query_timeout = var.release == "bad" ? "2s" : "1m"
-}
-resource "terraform_data" "dependent" {
-  depends_on = [gossip_event.wait, gossip_event.gate, gossip_query.install]
-  lifecycle { create_before_destroy = true }
-}
-`, a.RPCAddr()))
-	for _, release := range []string{"v1", "bad", "v1"} {
-		out, err := w.Try(t, "apply", "-auto-approve", "-var", "release="+release)
-		if (err != nil) != (release == "bad") || strings.Contains(out, "No changes") || strings.Contains(out, "Error: Provider") {
-			t.Fatalf("%s: %v\n%s", release, err, out)
-		}
-	}
-	w.Run(t, "plan", "-detailed-exitcode", "-var", "release=v1")
-	for name, want := range map[string]string{"user:wait": "v1 bad v1 ", "user:gate": "v1 bad v1 ", "query:install": "v1 bad v1 ", "user:end": "v1 "} {
-		runs := func() string { text, _ := os.ReadFile(filepath.Join(w.Dir, name)); return string(text) }
-		agenttest.Poll(t, name+" has run with "+want, func() bool { return runs() == want }, runs)
-	}
-}
 
 // Each failed handler is reported, but its output only with wait, and not for a write-only value.
 func TestFailedHandlersAreReported(t *testing.T) {
@@ -117,4 +68,32 @@ func TestFailedHandlersAreReported(t *testing.T) {
 			t.Errorf("the diagnostics contain %s: %t", output, !want)
 		}
 	}
+}
+
+// diagnosed applies, and returns the worst severity for each resource address, and all diagnostics.
+func diagnosed(t *testing.T, w *workspace, argument string) (map[string]string, string) {
+	t.Helper()
+	out, _ := w.Try(t, "apply", "-json", argument)
+	severities := map[string]string{}
+	var all strings.Builder
+	for line := range strings.Lines(out) {
+		var message struct {
+			Type       string
+			Hook       struct{ Resource struct{ Addr string } }
+			Diagnostic struct{ Severity, Address, Summary, Detail string }
+		}
+		if err := json.Unmarshal([]byte(line), &message); err != nil {
+			t.Fatalf("%v:\n%s", err, out)
+		}
+		if message.Type == "apply_errored" { // diagnostics of a destroy have no address
+			severities[message.Hook.Resource.Addr] = "error"
+		}
+		if d := message.Diagnostic; d.Severity != "" {
+			fmt.Fprintln(&all, d)
+			if severities[d.Address] != "error" {
+				severities[d.Address] = d.Severity
+			}
+		}
+	}
+	return severities, all.String()
 }

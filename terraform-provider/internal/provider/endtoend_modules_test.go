@@ -2,12 +2,9 @@ package provider
 
 import (
 	"archive/zip"
-	"encoding/json"
 	"io/fs"
 	"os"
-	"os/exec"
 	"path/filepath"
-	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -15,7 +12,6 @@ import (
 
 	"github.com/gossip/gossip/agent"
 	"github.com/gossip/gossip/agent/agenttest"
-	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/terraform-provider/internal/session"
 )
 
@@ -84,40 +80,6 @@ func TestModulesForReal(t *testing.T) {
 		if ids[0] == ids[1] || len(ring.Keys) != 2 || ring.Primary[ids[1]] != ring.Nodes {
 			t.Errorf("after two rotations, to %v, the keys are %v and the primary ones %v", ids, ring.Keys, ring.Primary)
 		}
-	})
-}
-
-// An agent starts and joins with the output of the module.
-func TestAgentBootstrapForReal(t *testing.T) {
-	t.Parallel()
-	first := agenttest.Start(t, "first", nil)
-	w := module(t, "agent-bootstrap")
-	settings := `-var=settings={node_name="second",bind="127.0.0.1:0",rpc_addr="127.0.0.1:0",snapshot_path="` + filepath.Join(t.TempDir(), "snapshot") + `"}`
-	w.Run(t, "apply", "-auto-approve", `-var=retry_join=["`+first.GossipAddr()+`"]`, `-var=tags={"svc:web"="8080"}`, settings)
-	var config map[string]any
-	text := w.Run(t, "output", "-raw", "agent_config")
-	if err := json.Unmarshal([]byte(text), &config); err != nil {
-		t.Fatal(err)
-	}
-	file := filepath.Join(t.TempDir(), "agent.json")
-	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	program := filepath.Join(t.TempDir(), "gossip")
-	if out, err := exec.CommandContext(t.Context(), "go", "build", "-o", program, "github.com/gossip/gossip/agent/cmd/gossip").CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, out)
-	}
-	second := exec.Command(program, "agent", "-config-file="+file)
-	second.Env = append(os.Environ(), "STATE_DIRECTORY="+t.TempDir())
-	if err := second.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		_ = second.Process.Kill() // it may be gone
-		_ = second.Wait()         // killed
-	})
-	agenttest.WaitFor(t, first, "the second agent with its service", func(members []api.Member) bool {
-		return slices.ContainsFunc(members, func(m api.Member) bool { return m.Name == "second" && m.Tags["svc:web"] == "8080" })
 	})
 }
 

@@ -1,45 +1,12 @@
-//go:build unix
+//go:build unix && long
 
 package provider
 
 import (
-	"encoding/json"
 	"fmt"
 	"strings"
 	"testing"
 )
-
-// outcome is what an apply reports for a resource, and its object afterwards. The report is "error",
-// a part of the summary of a warning, or "".
-type outcome struct{ report, object string }
-
-// diagnosed applies, and returns the worst severity for each resource address, and all diagnostics.
-func diagnosed(t *testing.T, w *workspace, argument string) (map[string]string, string) {
-	t.Helper()
-	out, _ := w.Try(t, "apply", "-json", argument)
-	severities := map[string]string{}
-	var all strings.Builder
-	for line := range strings.Lines(out) {
-		var message struct {
-			Type       string
-			Hook       struct{ Resource struct{ Addr string } }
-			Diagnostic struct{ Severity, Address, Summary, Detail string }
-		}
-		if err := json.Unmarshal([]byte(line), &message); err != nil {
-			t.Fatalf("%v:\n%s", err, out)
-		}
-		if message.Type == "apply_errored" { // diagnostics of a destroy have no address
-			severities[message.Hook.Resource.Addr] = "error"
-		}
-		if d := message.Diagnostic; d.Severity != "" {
-			fmt.Fprintln(&all, d)
-			if severities[d.Address] != "error" {
-				severities[d.Address] = d.Severity
-			}
-		}
-	}
-	return severities, all.String()
-}
 
 // No resource silently changes what its plan did not show. All rows share each run of Terraform.
 func TestChangesFromOutside(t *testing.T) {
@@ -50,14 +17,16 @@ func TestChangesFromOutside(t *testing.T) {
 		rows[address] = start(t)
 	}
 	configure := func(w *workspace, arguments func(outsideRow) string) {
-		var config strings.Builder
+		w.UseDevOverrides(t)
+		w.Write(t, "main.tf", source)
 		for address, row := range rows {
 			kind, name, _ := strings.Cut(address, ".")
-			fmt.Fprintf(&config, "provider \"gossip\" {\nalias = %q\naddress = %q\n}\n", kind+name, row.agent)
-			fmt.Fprintf(&config, "resource %q %q {\nprovider = gossip.%s\n%s\n%s\n}\n", kind, name, kind+name, row.common, arguments(row))
+			provider := fmt.Sprintf(`"provider": "gossip.%s"`, kind+name)
+			w.Write(t, address+".tf.json", fmt.Sprintf(`{
+				"provider": {"gossip": {"alias": %q, "address": %q}},
+				"resource": {%q: {%q: {%s}}}
+			}`, kind+name, row.agent, kind, name, fields(provider, row.common, arguments(row))))
 		}
-		w.UseDevOverrides(t)
-		w.Write(t, "main.tf", source+config.String())
 	}
 	check := func(step string, w *workspace, argument string, want func(outsideRow) outcome) {
 		severities, all := diagnosed(t, w, argument)
@@ -94,15 +63,6 @@ func TestChangesFromOutside(t *testing.T) {
 	check("destroy", first, "plan", func(r outsideRow) outcome { return r.destroy })
 }
 
-func TestEachResourceIsChangedFromOutside(t *testing.T) {
-	t.Parallel()
-	for kind := range serve(t, newFakeAgent(t, "n1", "")).schemas.ResourceSchemas {
-		if outsideRows[kind+".this"] == nil {
-			t.Errorf("outsideRows has no row %s.this", kind)
-		}
-	}
-}
-
 // Terraform can plan to destroy a removed resource with its state from before the refresh. A refusal
 // must then not repeat forever.
 func TestRemovalAfterAChangeFromOutside(t *testing.T) {
@@ -111,10 +71,10 @@ func TestRemovalAfterAChangeFromOutside(t *testing.T) {
 		w := newWorkspace(t)
 		w.UseDevOverrides(t)
 		row := outsideRows[kind+".this"](t)
-		empty := source + fmt.Sprintf("provider \"gossip\" { address = %q }\n", row.agent)
-		w.Write(t, "main.tf", empty+fmt.Sprintf("resource %q \"this\" {\n%s\n%s\n}\n", kind, row.common, row.first))
+		w.Write(t, "main.tf", source+fmt.Sprintf("provider \"gossip\" { address = %q }\n", row.agent))
+		w.Write(t, "this.tf.json", fmt.Sprintf(`{"resource": {%q: {"this": {%s}}}}`, kind, fields(row.common, row.first)))
 		w.Run(t, "apply", "-auto-approve")
-		w.Write(t, "main.tf", empty)
+		w.Write(t, "this.tf.json", "{}")
 		w.Run(t, "plan", "-out=plan")
 		row.change(1)
 		if out, err := w.Try(t, "apply", "plan"); err == nil {

@@ -47,42 +47,6 @@ resource "gossip_primary_key" "p" {
 	}
 }
 
-// Terraform generates a valid configuration for imported resources. Applying it changes nothing.
-func TestGeneratedConfiguration(t *testing.T) {
-	t.Parallel()
-	const primary = "MDEyMzQ1Njc4OTAxMjM0NQ=="
-	agent := newFakeAgent(t, "n1", "")
-	agent.BecomeOurs()
-	agent.SetMembers(fakeMember("n2", "10.0.0.2", 7946, "alive", nil))
-	agent.SetTags(map[string]string{"role": "web"})
-	agent.SetKeys(2, primary, map[string]int{primary: 2})
-	w := newWorkspace(t, "GOSSIP_RPC_ADDR="+agent.Addr())
-	w.Write(t, "main.tf", source+`
-import {
-  to = gossip_key.k
-  id = "`+fingerprint(t, primary)+`"
-}
-import {
-  to = gossip_join.j
-  id = "n1"
-}
-import {
-  to = gossip_tags.t
-  id = "n1:role"
-}
-import {
-  to = gossip_primary_key.p
-  id = "primary"
-}
-`)
-	w.Run(t, "init")
-	w.Run(t, "plan", "-generate-config-out="+filepath.Join(w.Dir, "generated.tf"))
-	if out := w.Run(t, "apply", "-auto-approve"); !strings.Contains(out, "4 imported, 0 added, 0 changed, 0 destroyed") {
-		t.Errorf("apply printed:\n%s", out)
-	}
-	w.Run(t, "plan", "-detailed-exitcode") // fails if there is any change
-}
-
 // The example of the module cluster-join: a change that cannot add members deploys nothing.
 func TestClusterJoinDeploysOnlyForNewMembers(t *testing.T) {
 	t.Parallel()
@@ -126,21 +90,5 @@ resource "gossip_event" "deploy" {
 		if n := len(agent.Requests().Events); n != tt.events {
 			t.Errorf("with timeout %s and peers %s, %d events were fired, want %d:\n%s", tt.timeout, tt.peers, n, tt.events, out)
 		}
-	}
-}
-
-// Otherwise only the destruction would show that agents reject the event.
-func TestPlanWarnsOfLargeDestroyEvent(t *testing.T) {
-	t.Parallel()
-	w := newWorkspace(t, "GOSSIP_RPC_ADDR="+newFakeAgent(t, "n1", "").Addr())
-	w.Write(t, "main.tf", source+`
-resource "gossip_event" "e" {
-  name       = "up"
-  on_destroy = { name = "down", payload = "`+strings.Repeat("x", 509)+`" }
-}
-`)
-	w.Run(t, "init")
-	if out := w.Run(t, "plan"); !strings.Contains(out, "The event of on_destroy is too large") {
-		t.Errorf("plan printed:\n%s", out)
 	}
 }

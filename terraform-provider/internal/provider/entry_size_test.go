@@ -5,7 +5,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hashicorp/terraform-plugin-framework/providerserver"
 	"github.com/hashicorp/terraform-plugin-go/tfprotov6"
 	"github.com/hashicorp/terraform-plugin-go/tftypes"
 
@@ -18,7 +17,7 @@ func TestEntrySizeIsValidated(t *testing.T) {
 	t.Parallel()
 	node := agenttest.Start(t, "n1", nil)
 	c := agenttest.Dial(t, node)
-	s := served{t: t, server: providerserver.NewProtocol6(New("test")())()}
+	s := newServed(t)
 	s.configure(map[string]tftypes.Value{"address": text(node.RPCAddr())})
 	for value, fits := range map[string]bool{
 		strings.Repeat("é", 256<<10):       true,

@@ -2,61 +2,33 @@ package provider
 
 import (
 	"encoding/base64"
-	"fmt"
 	"testing"
 
 	"github.com/hashicorp/terraform-plugin-go/tfprotov6"
-	"github.com/hashicorp/terraform-plugin-testing/echoprovider"
-	"github.com/hashicorp/terraform-plugin-testing/helper/resource"
-	"github.com/hashicorp/terraform-plugin-testing/terraform"
-	"github.com/hashicorp/terraform-plugin-testing/tfversion"
 
-	"github.com/gossip/gossip/terraform-provider/internal/keyid"
+	"github.com/gossip/gossip/agent/agenttest/loopback"
 )
 
 // The ephemeral key has the requested length and a fingerprint. It is different each time, and
 // needs no agent.
-func TestAccEphemeralKey(t *testing.T) {
+func TestEphemeralKey(t *testing.T) {
 	t.Parallel()
-	requireTerraform(t)
+	s := serveAt(t, text(loopback.Addr(t)))
 	seen := map[string]bool{}
-	step := func(name, arguments string, length int) resource.TestStep {
-		return resource.TestStep{ // the echo is of another name in each, as it holds on to what it has
-			Config: fmt.Sprintf(`
-provider "gossip" {
-  address = "127.0.0.1:1"
-}
-ephemeral "gossip_key" "new" {
-  %s
-}
-provider "echo" {
-  data = ephemeral.gossip_key.new
-}
-resource "echo" %q {}
-`, arguments, name),
-			Check: func(s *terraform.State) error {
-				for _, r := range s.RootModule().Resources {
-					key, id := r.Primary.Attributes["data.key"], r.Primary.Attributes["data.key_id"]
-					if want, err := keyid.Of(key); err != nil || id != want {
-						return errorf("the fingerprint is %q, want %q, %v", id, want, err)
-					}
-					if raw, err := base64.StdEncoding.DecodeString(key); err != nil || len(raw) != length {
-						return errorf("the key has %d bytes, %v, want %d", len(raw), err, length)
-					}
-					if seen[key] {
-						return errorf("the key was made before")
-					}
-					seen[key] = true
-				}
-				return nil
-			},
+	for arguments, length := range map[string]int{``: 32, `"length": 16`: 16, `"length": 24`: 24, `"length": 32`: 32} {
+		request := &tfprotov6.OpenEphemeralResourceRequest{TypeName: "gossip_key", Config: jsonConfig(arguments)}
+		resp, err := s.server.OpenEphemeralResource(t.Context(), request)
+		if err != nil || len(resp.Diagnostics) > 0 {
+			t.Fatal(err, said(resp.Diagnostics))
 		}
+		value, err := resp.Result.Unmarshal(s.schemas.EphemeralResourceSchemas["gossip_key"].ValueType())
+		succeeds(t, err)
+
+		got := flatten(t, value)
+		key, err := base64.StdEncoding.DecodeString(got["key"])
+		if err != nil || len(key) != length || seen[got["key"]] || got["key_id"] != fingerprint(t, got["key"]) {
+			t.Errorf("got %v (%v), want a new key of %d bytes with its fingerprint", got, err, length)
+		}
+		seen[got["key"]] = true
 	}
-	resource.Test(t, resource.TestCase{
-		ProtoV6ProviderFactories: map[string]func() (tfprotov6.ProviderServer, error){
-			"gossip": factories["gossip"], "echo": echoprovider.NewProviderServer(),
-		},
-		TerraformVersionChecks: []tfversion.TerraformVersionCheck{tfversion.SkipBelow(tfversion.Version1_10_0)},
-		Steps:                  []resource.TestStep{step("default", "", 32), step("short", "length = 16", 16), step("middle", "length = 24", 24), step("long", "length = 32", 32)},
-	})
 }

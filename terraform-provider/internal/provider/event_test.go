@@ -1,8 +1,10 @@
 package provider
 
 import (
+	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/hashicorp/terraform-plugin-framework/diag"
 	"github.com/hashicorp/terraform-plugin-go/tftypes"
@@ -94,6 +96,132 @@ func TestEventWithoutWait(t *testing.T) {
 			if (got == "") != (tc.warning == "") || !strings.Contains(got, tc.warning) {
 				t.Errorf("%s: got the warning %q, want %q", name, got, tc.warning)
 			}
+		}
+	}
+}
+
+// A member is only slow as long as all its handlers can still succeed.
+func TestOnlySlow(t *testing.T) {
+	t.Parallel()
+	for _, tc := range []struct {
+		status, handler string
+		want            bool
+	}{
+		{api.ReceiptWaiting, "", true},
+		{api.ReceiptRunning, "ok", true},
+		{api.ReceiptRunning, api.HandlerFailed, false},
+		{api.ReceiptWaiting, api.HandlerDropped, false},
+		{api.ReceiptMissing, "", false},
+	} {
+		receipt := api.EventReceipt{Status: tc.status, Handlers: []api.HandlerRun{{State: tc.handler}}}
+		if got := isOnlySlow(receipt); got != tc.want {
+			t.Errorf("%+v: got %t", tc, got)
+		}
+	}
+}
+
+// The agent is asked to collect receipts for the configured time, up to its limit.
+func TestEventWaitTime(t *testing.T) {
+	t.Parallel()
+	for arguments, want := range map[string]time.Duration{
+		``:                          5 * time.Second,
+		`"wait": {}`:                30 * time.Second,
+		`"wait": {"timeout": "1h"}`: 10 * time.Minute,
+		`"gate": {"query": "q", "check_handlers": true}`:                            time.Minute,
+		`"gate": {"query": "q", "check_handlers": true, "timeout": "1h"}`:           10 * time.Minute,
+		`"gate": {"query": "q", "check_handlers": true}, "wait": {"timeout": "7s"}`: 7 * time.Second,
+	} {
+		agent, c := newEventCore(t)
+		agent.BecomeOurs(api.EventReceipt{Node: "n1", Status: api.ReceiptOK})
+		answering(agent, map[string]string{"n1": "ok"})
+		c.applies(toCreate, deployWith(arguments))
+		if got := agent.Requests().Waits; !slices.Equal(got, []time.Duration{want}) {
+			t.Errorf("%s: the waits are %v, want %s", arguments, got, want)
+		}
+	}
+}
+
+// An error has the output of a failed handler, unless the payload is write-only. It omits handlers
+// that have succeeded.
+func TestEventErrorHasOutput(t *testing.T) {
+	t.Parallel()
+	for payload, shown := range map[string]bool{`"payload": "p"`: true, `"payload_wo": "p", "payload_wo_version": "1"`: false} {
+		agent, c := newEventCore(t)
+		agent.BecomeOurs(api.EventReceipt{Node: "n1", Status: api.ReceiptFailed, Handlers: []api.HandlerRun{
+			{Command: "notify.sh", State: "ok"},
+			{Command: "deploy.sh", State: api.HandlerFailed, Output: "hunter"},
+		}})
+		errs := c.applyPlan(c.plans(toCreate, deployWith(payload+`, "wait": {}`)))
+		if !strings.Contains(errs, "deploy.sh") || strings.Contains(errs, "notify.sh") || strings.Contains(errs, "hunter") != shown {
+			t.Errorf("%s: the errors are %q", payload, errs)
+		}
+	}
+}
+
+// After an error, the resource is saved and the event is in doubt only if the agent may have acted.
+func TestEventAfterAnError(t *testing.T) {
+	t.Parallel()
+	for name, tc := range map[string]struct {
+		prepare        func(*fakeAgent)
+		saved, inDoubt bool
+	}{
+		"agent down":    {prepare: (*fakeAgent).Stop},
+		"refused":       {prepare: func(a *fakeAgent) { a.Fail(api.CommandEventReceipts, "isolated") }},
+		"response lost": {prepare: func(a *fakeAgent) { a.Drop(api.CommandEventReceipts, 1) }, saved: true, inDoubt: true},
+		"no receipts":   {prepare: func(*fakeAgent) {}, saved: true},
+	} {
+		agent, c := newEventCore(t)
+		agent.BecomeOurs()
+		tc.prepare(agent)
+		errs := c.applyPlan(c.plans(toCreate, deployWith(`"wait": {}`)))
+		if errs == "" || c.state["this"].tainted != tc.saved || strings.Contains(errs, "may have been fired") != tc.inDoubt {
+			t.Errorf("%s: got the errors %q, and the state %v", name, errs, c.state)
+		}
+	}
+}
+
+// The action reports that it has fired the event only if it knows that, and names missed members.
+func TestActionEventResult(t *testing.T) {
+	t.Parallel()
+	for _, tc := range []struct {
+		status    string // of n2; "" stands for a Serf agent
+		progress  []string
+		complains bool
+	}{
+		{"", nil, true},
+		{api.ReceiptOK, []string{"fired deploy at n1", "n2: ok"}, false},
+		{api.ReceiptGone, []string{"fired deploy at n1", "n2: gone"}, true},
+		{api.ReceiptFailed, []string{"fired deploy at n1", "n2: failed"}, true},
+	} {
+		agent := newFakeAgent(t, "n1", "")
+		if tc.status != "" {
+			agent.BecomeOurs(api.EventReceipt{Node: "n2", Status: tc.status})
+		}
+		progress, complaint := serve(t, agent).invoke("gossip_event", map[string]tftypes.Value{
+			"name": text("deploy"), "wait_timeout": text("1s"),
+		})
+		if !slices.Equal(progress, tc.progress) || (complaint != "") != tc.complains {
+			t.Errorf("%+v: got the progress %q, and %q", tc, progress, complaint)
+		}
+	}
+}
+
+// An event without wait only warns of missed members, but fails if it was not fired.
+func TestEventWithoutWaitFails(t *testing.T) {
+	t.Parallel()
+	for name, prepare := range map[string]func(*fakeAgent){
+		"no statistics":      func(a *fakeAgent) { a.Fail(api.CommandStats, "busy") },
+		"no members of Serf": func(a *fakeAgent) { a.Fail(api.CommandMembers, "busy") },
+		"refused with and without receipts": func(a *fakeAgent) {
+			a.BecomeOurs()
+			a.Fail(api.CommandEventReceipts, "isolated")
+			a.Fail(api.CommandEvent, "busy")
+		},
+	} {
+		agent, c := newEventCore(t)
+		prepare(agent)
+		if errs := c.applyPlan(c.plans(toCreate, deployWith(""))); !strings.Contains(errs, "busy") || len(c.state) > 0 {
+			t.Errorf("%s: got the errors %q, and the state %v", name, errs, c.state)
 		}
 	}
 }

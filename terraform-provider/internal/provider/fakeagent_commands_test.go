@@ -188,3 +188,8 @@ func (a *fakeAgent) changeKey(command, key, text string) (string, api.KeyRespons
 	}
 	return "", response
 }
+
+// answering sets the responses of members to queries.
+func answering(agent *fakeAgent, answers map[string]string) {
+	agent.Answer(func(api.QueryRequest) map[string]string { return answers })
+}

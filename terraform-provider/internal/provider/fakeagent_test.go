@@ -12,6 +12,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/hashicorp/go-msgpack/v2/codec"
 
@@ -59,6 +60,7 @@ type fakeAgent struct {
 // fakeRequests are the requests that an agent received, in order.
 type fakeRequests struct {
 	Events     []api.EventRequest
+	Waits      []time.Duration // for the receipts of events
 	Joins      []api.JoinRequest
 	Queries    []api.QueryRequest
 	Forced     []api.ForceLeaveRequest
@@ -326,6 +328,7 @@ func (a *fakeAgent) answer(command string, dec *codec.Decoder, authed *bool) (st
 			break
 		}
 		a.requests.Events = append(a.requests.Events, api.EventRequest{Name: r.Name, Payload: r.Payload, Coalesce: r.Coalesce})
+		a.requests.Waits = append(a.requests.Waits, r.Wait)
 		failed := slices.ContainsFunc(a.receipts, func(r api.EventReceipt) bool { return !r.Acceptable() })
 		body = api.EventReceiptsResponse{OK: !failed, LTime: uint64(len(a.requests.Events)), Receipts: a.receipts}
 	case *api.ClusterFoundRequest:

@@ -1,23 +1,20 @@
 package provider
 
 import (
+	"encoding/json"
 	"fmt"
 	"slices"
 	"testing"
-
-	"github.com/hashicorp/terraform-plugin-testing/helper/resource"
-	"github.com/hashicorp/terraform-plugin-testing/tfversion"
 )
 
-func TestAccFunctions(t *testing.T) {
+func TestFunctions(t *testing.T) {
 	t.Parallel()
-	const required = "terraform {\n  required_providers {\n    gossip = {\n      source = \"hashicorp/gossip\"\n    }\n  }\n}\n"
+	w := newWorkspace(t)
+	w.UseDevOverrides(t)
 	output := func(name, expression string) string {
 		return fmt.Sprintf("output %q {\n  value = jsonencode(%s)\n}\n", name, expression)
 	}
-	config := required
-	var checks []resource.TestCheckFunc
-	for i, tt := range []struct{ expression, want string }{
+	rows := []struct{ expression, want string }{
 		{`provider::gossip::key_id("AAECAwQFBgcICQoLDA0ODw==") == provider::gossip::key_id("AAECAwQFBgcICQoLDA0ODw==")`, `true`},
 		{`length(provider::gossip::pick("shard-1", ["a", "b", "c"], 2))`, `2`},
 		{`provider::gossip::pick("shard", [null, "a"], 2)`, `["a"]`},
@@ -41,23 +38,29 @@ func TestAccFunctions(t *testing.T) {
 		{`can(provider::gossip::parse_tags("role"))`, `false`},
 		{`can(provider::gossip::parse_tags("a=1,a=2"))`, `false`},
 		{`can(provider::gossip::format_tags({ a = "1,2" }))`, `false`},
-	} {
-		name := fmt.Sprintf("o%d", i)
-		config += output(name, tt.expression)
-		checks = append(checks, resource.TestCheckOutput(name, tt.want))
 	}
-	applyFrom(t, tfversion.Version1_8_0, resource.TestStep{Config: config, Check: resource.ComposeAggregateTestCheckFunc(checks...)})
-	for expression, want := range map[string]string{
-		`provider::gossip::key_id("AAEC")`:       "it has 3 bytes",
-		`provider::gossip::key_id(null)`:         "argument must not be null",
-		`provider::gossip::pick("x", ["a"], -1)`: "must not be negative",
-	} {
-		t.Run(expression, func(t *testing.T) {
-			t.Parallel()
-			applyFrom(t, tfversion.Version1_8_0, resource.TestStep{
-				Config: required + output("o", expression), PlanOnly: true, ExpectError: saying(want),
-			})
-		})
+
+	config := source
+	for i, row := range rows {
+		config += output(fmt.Sprint("o", i), row.expression)
+	}
+	w.Write(t, "main.tf", config)
+	w.Run(t, "apply", "-auto-approve")
+	var outputs map[string]struct{ Value string }
+	succeeds(t, json.Unmarshal([]byte(w.Run(t, "output", "-json")), &outputs))
+	for i, row := range rows {
+		if got := outputs[fmt.Sprint("o", i)].Value; got != row.want {
+			t.Errorf("%s is %s, want %s", row.expression, got, row.want)
+		}
+	}
+
+	w.Write(t, "main.tf", source+
+		output("short", `provider::gossip::key_id("AAEC")`)+
+		output("absent", `provider::gossip::key_id(null)`)+
+		output("negative", `provider::gossip::pick("x", ["a"], -1)`))
+	out, _ := w.Try(t, "plan")
+	for _, want := range []string{"it has 3 bytes", "argument must not be null", "must not be negative"} {
+		wantError(t, out, want)
 	}
 }
 

@@ -14,7 +14,6 @@ import (
 
 	"github.com/hashicorp/terraform-plugin-go/tfprotov6"
 	"github.com/hashicorp/terraform-plugin-go/tftypes"
-	"github.com/hashicorp/terraform-plugin-testing/helper/resource"
 
 	"github.com/gossip/gossip/agent"
 	"github.com/gossip/gossip/agent/agenttest"
@@ -50,7 +49,7 @@ var resourceKinds = map[string]resourceKind{
 			if arguments != nil {
 				_ = arguments["value"].As(&want)
 			}
-			return hasEntry(t, c, strconv.Itoa(object), want)(nil)
+			return checkEntry(t, c, strconv.Itoa(object), want)
 		},
 		refusals: []string{"already exists"},
 	},
@@ -64,7 +63,7 @@ var resourceKinds = map[string]resourceKind{
 		check: func(t *testing.T, c *client.Client, object int, arguments map[string]tftypes.Value) error {
 			resp, err := c.ListKeys(t.Context())
 			if n := resp.Keys[numberedKey(object+1)]; err != nil || n != map[bool]int{true: 2}[arguments != nil] {
-				return errorf("%d nodes have key %d (%v)", n, object, err)
+				return fmt.Errorf("%d nodes have key %d (%v)", n, object, err)
 			}
 			return nil
 		},
@@ -77,7 +76,7 @@ var resourceKinds = map[string]resourceKind{
 		},
 		check: func(t *testing.T, c *client.Client, _ int, _ map[string]tftypes.Value) error {
 			if resp, err := c.ListKeys(t.Context()); err != nil || resp.Keys[numberedKey(0)] != 2 {
-				return errorf("the primary key is gone (%v)", err)
+				return fmt.Errorf("the primary key is gone (%v)", err)
 			}
 			return nil
 		},
@@ -92,7 +91,7 @@ var resourceKinds = map[string]resourceKind{
 			members, err := c.Members(t.Context())
 			for _, m := range members {
 				if arguments != nil && m.Status != "alive" {
-					return errorf("%s is %s", m.Name, m.Status)
+					return fmt.Errorf("%s is %s", m.Name, m.Status)
 				}
 			}
 			return err
@@ -224,28 +223,7 @@ func TestHandoverWithLatePlan(t *testing.T) {
 	if err != nil || c.failed(resp.Diagnostics, &errs) || errs.Len() > 0 {
 		t.Fatal(err, errs.String())
 	}
-	if err := hasEntry(t, agenttest.Dial(t, a), "k", "v")(nil); err != nil {
+	if err := checkEntry(t, agenttest.Dial(t, a), "k", "v"); err != nil {
 		t.Error(err)
-	}
-}
-
-// TestAccEntryHandover runs a replacement and a rename with Terraform itself.
-func TestAccEntryHandover(t *testing.T) {
-	t.Parallel()
-	a := agenttest.Start(t, "kv-1", nil)
-	c := agenttest.Dial(t, a)
-	before := entryConfig(a, "k", "value = \"v\"\n  overwrite = true\n  lifecycle { create_before_destroy = true }")
-	renamed := strings.Replace(entryConfig(a, "k", `value = "w"`), `"e"`, `"renamed"`, 1)
-	apply(t,
-		resource.TestStep{Config: before},
-		resource.TestStep{Config: before, Taint: []string{entryAddress}, Check: hasEntry(t, c, "k", "v")},
-		resource.TestStep{Config: entryConfig(a, "k", `value = "v"`)},
-		resource.TestStep{Config: renamed, Check: hasEntry(t, c, "k", "w")},
-		// Two resources have the entry, as after an interrupted apply. Then one of them is destroyed.
-		resource.TestStep{Config: renamed + "resource \"gossip_entry\" \"twin\" {\n  key = \"k\"\n  value = \"w\"\n  overwrite = true\n}\n"},
-		resource.TestStep{Config: renamed, Check: hasEntry(t, c, "k", "w")},
-	)
-	if err := hasEntry(t, c, "k", "")(nil); err != nil {
-		t.Error("after destroy:", err)
 	}
 }

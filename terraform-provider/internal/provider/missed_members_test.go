@@ -16,20 +16,6 @@ import (
 
 // These applies succeed, and must name the members that they have missed.
 
-// fromJSON returns a configuration with one resource.
-func (c *core) fromJSON(arguments string) map[string]block {
-	c.t.Helper()
-	value, err := tftypes.ValueFromJSONWithOpts([]byte(arguments), c.block(c.configure()), tftypes.ValueFromJSONOpts{})
-	if err != nil {
-		c.t.Fatal(err)
-	}
-	var b block
-	if err := value.As(&b.arguments); err != nil {
-		c.t.Fatal(err)
-	}
-	return map[string]block{"this": b}
-}
-
 func TestMissedByEvent(t *testing.T) {
 	t.Parallel()
 	const halfGate = `"gate": {"query": "q", "min_percent": 50}`

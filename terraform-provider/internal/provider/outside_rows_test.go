@@ -14,10 +14,12 @@ import (
 	"github.com/gossip/gossip/agent/service"
 )
 
-// outsideRow is a resource of TestChangesFromOutside, with an agent of its own.
+// outsideRow is a resource of TestUnplannedChanges and TestChangesFromOutside, with an agent of
+// its own.
 type outsideRow struct {
 	agent string
-	// The arguments: in all steps, in the first state, in its update, and in the second state.
+	// The arguments as JSON fields: in all steps, in the first state, in its update, and in the
+	// second state.
 	common, first, updated, second string
 	// change acts between plan and apply: with 1 for the update, and with 2 for the destroy.
 	change                 func(n int)
@@ -25,7 +27,11 @@ type outsideRow struct {
 	update, twice, destroy outcome
 }
 
-const otherTimeout = "\ntimeouts = { create = \"9m\" }"
+// outcome is what an apply reports for a resource, and its object afterwards. The report is "error",
+// a part of the summary of a warning, or "".
+type outcome struct{ report, object string }
+
+const otherTimeout = `"timeouts": {"create": "9m"}`
 
 var outsideRows = map[string]func(*testing.T) outsideRow{
 	"gossip_deploy.this":           deployRow,
@@ -35,27 +41,20 @@ var outsideRows = map[string]func(*testing.T) outsideRow{
 	"gossip_tags.this":             tagsRow,
 	"gossip_key.this":              keyRow,
 	"gossip_primary_key.this":      primaryKeyRow,
-	"gossip_join.this":             requestRow(api.CommandJoin, `peers = ["10.0.0.2:7946"]`),
-	"gossip_event.this":            requestRow(api.CommandEvent, `name = "deploy"`),
-	"gossip_query.this":            requestRow(api.CommandQuery, "name = \"load\"\nquery_timeout = \"10ms\""),
-	"gossip_barrier.this":          requestRow(api.CommandMembers, "min_alive = 1"),
+	"gossip_join.this":             requestRow(api.CommandJoin, `"peers": ["10.0.0.2:7946"]`),
+	"gossip_event.this":            requestRow(api.CommandEvent, `"name": "deploy"`),
+	"gossip_query.this":            requestRow(api.CommandQuery, `"name": "load", "query_timeout": "10ms"`),
+	"gossip_barrier.this":          requestRow(api.CommandMembers, `"min_alive": 1`),
 	"gossip_cluster.this":          clusterRow,
 	"gossip_invitation.this":       invitationRow,
 }
 
-func succeeds(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 func deployRow(t *testing.T) outsideRow {
-	d := newDeployed(t)
+	d, _ := deployWithCore(t)
 	d.register(d.agents[0])
 	return outsideRow{
-		agent: d.addr, common: "service = \"web\"\ndrain = \"0s\"",
-		first: "release = \"v1\"\nwatch = \"0s\"", updated: "release = \"v1\"\nwatch = \"1ms\"", second: "release = \"v2\"\nwatch = \"0s\"",
+		agent: d.addr, common: `"service": "web", "drain": "0s"`,
+		first: `"release": "v1", "watch": "0s"`, updated: `"release": "v1", "watch": "1ms"`, second: `"release": "v2", "watch": "0s"`,
 		change: func(n int) { d.byCommand(client.DeployRequest{Release: fmt.Sprint("hotfix", n)}) },
 		object: func() string {
 			status, err := d.client.DeployStatus(t.Context(), "web")
@@ -70,7 +69,7 @@ func entryRow(t *testing.T) outsideRow {
 	a := agenttest.Start(t, "n1", nil)
 	c := agenttest.Dial(t, a)
 	return outsideRow{
-		agent: a.RPCAddr(), common: `key = "k"`, first: `value = "a"`, updated: `value = "b"`, second: `value = "c"`,
+		agent: a.RPCAddr(), common: `"key": "k"`, first: `"value": "a"`, updated: `"value": "b"`, second: `"value": "c"`,
 		change: func(n int) { writeEntry(t, c, "k", strconv.Itoa(n))() },
 		object: func() string {
 			entry, _, err := c.KVGetStable(t.Context(), "k")
@@ -85,8 +84,8 @@ func protectedEntryRow(t *testing.T) outsideRow {
 	a := agenttest.Start(t, "n1", nil)
 	c := agenttest.Dial(t, a)
 	return outsideRow{
-		agent: a.RPCAddr(), common: `key = "k"`,
-		first: `value = "a"`, updated: `value = "a"` + otherTimeout, second: "value = \"b\"\nprotect = false",
+		agent: a.RPCAddr(), common: `"key": "k"`,
+		first: `"value": "a"`, updated: fields(`"value": "a"`, otherTimeout), second: `"value": "b", "protect": false`,
 		change: func(int) {
 			_, err := c.KVProtect(t.Context(), api.KVProtectRequest{Key: "k"})
 			succeeds(t, err)
@@ -104,8 +103,8 @@ func externalServiceRow(t *testing.T) outsideRow {
 	a := agenttest.Start(t, "n1", nil)
 	c := agenttest.Dial(t, a)
 	return outsideRow{
-		agent: a.RPCAddr(), common: "node = \"rds\"\nname = \"db\"\naddress = \"db.invalid\"",
-		first: "port = 10", updated: "port = 10\nweight = 2", second: "port = 20",
+		agent: a.RPCAddr(), common: `"node": "rds", "name": "db", "address": "db.invalid"`,
+		first: `"port": 10`, updated: `"port": 10, "weight": 2`, second: `"port": 20`,
 		change: func(n int) {
 			definition := fmt.Appendf(nil, `{"name": "db", "address": "db.invalid", "port": %d}`, n)
 			_, err := c.ExternalRegister(t.Context(), api.ExternalRegisterRequest{Node: "rds", Definition: definition})
@@ -127,7 +126,7 @@ func tagsRow(t *testing.T) outsideRow {
 	a := agenttest.Start(t, "n1", nil)
 	c := agenttest.Dial(t, a)
 	return outsideRow{
-		agent: a.RPCAddr(), first: `tags = { zone = "a" }`, updated: `tags = { zone = "a", rack = "7" }`, second: `tags = { zone = "b" }`,
+		agent: a.RPCAddr(), first: `"tags": {"zone": "a"}`, updated: `"tags": {"zone": "a", "rack": "7"}`, second: `"tags": {"zone": "b"}`,
 		change: func(n int) { succeeds(t, c.UpdateTags(t.Context(), map[string]string{"zone": strconv.Itoa(n)}, nil)) },
 		object: func() string {
 			stats, err := c.Stats(t.Context())
@@ -170,14 +169,14 @@ func keyringRow(t *testing.T, skip int) outsideRow {
 
 func keyRow(t *testing.T) outsideRow {
 	row := keyringRow(t, 2)
-	row.common, row.updated = fmt.Sprintf("key_wo = %q\nkey_wo_version = 1", numberedKey(2)), otherTimeout
+	row.common, row.updated = fmt.Sprintf(`"key_wo": %q, "key_wo_version": 1`, numberedKey(2)), otherTimeout
 	row.update, row.twice, row.destroy = outcome{"", "[1] of 5"}, outcome{"installed already", "[1] of 5"}, outcome{"error", "[2] of 5"}
 	return row
 }
 
 func primaryKeyRow(t *testing.T) outsideRow {
 	row := keyringRow(t, 0)
-	key := func(n int) string { return fmt.Sprintf("key_id = %q", fingerprint(t, numberedKey(n))) }
+	key := func(n int) string { return fmt.Sprintf(`"key_id": %q`, fingerprint(t, numberedKey(n))) }
 	row.first, row.updated, row.second = key(0), key(3), key(4)
 	row.update, row.twice, row.destroy = outcome{"error", "[1] of 5"}, outcome{"replaces the primary key", "[4] of 5"}, outcome{"", "[2] of 5"}
 	return row
@@ -203,10 +202,10 @@ func clusterRow(t *testing.T) outsideRow {
 	a, _ := waitingAgent(t)
 	a.setDoubt(nil)
 	invitation := func(store string) string {
-		return fmt.Sprintf(`invitation = { cluster = "prod", store_id = %q, imported = false }`, store)
+		return fmt.Sprintf(`"invitation": {"cluster": "prod", "store_id": %q, "imported": false}`, store)
 	}
 	return outsideRow{
-		agent: a.Addr(), first: invitation(fakeStore), updated: invitation(fakeStore) + otherTimeout, second: invitation("new"),
+		agent: a.Addr(), first: invitation(fakeStore), updated: fields(invitation(fakeStore), otherTimeout), second: invitation("new"),
 		change: func(int) { a.setDoubt(&api.Confidence{Evidence: "it waits for the founding"}) },
 		object: func() string { return strconv.Itoa(a.Calls(api.CommandClusterFound)) },
 		update: outcome{"", "1"}, twice: outcome{"error", "1"}, destroy: outcome{"", "1"},
@@ -215,8 +214,8 @@ func clusterRow(t *testing.T) outsideRow {
 
 // An invitation exists only in its state, so it never connects.
 func invitationRow(t *testing.T) outsideRow {
-	row := requestRow(api.CommandHandshake, `cluster = "prod"`)(t)
-	row.updated = `seeds = ["seeds.invalid"]`
+	row := requestRow(api.CommandHandshake, `"cluster": "prod"`)(t)
+	row.updated = `"seeds": ["seeds.invalid"]`
 	row.update, row.twice, row.destroy = outcome{"", "0"}, outcome{"", "0"}, outcome{"", "0"}
 	return row
 }

@@ -1,10 +1,12 @@
 package provider
 
 import (
+	"context"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/hashicorp/terraform-plugin-framework/providerserver"
@@ -24,6 +26,11 @@ type served struct {
 	schemas *tfprotov6.GetProviderSchemaResponse
 }
 
+// newServed returns a provider that is not configured yet.
+func newServed(t *testing.T) *served {
+	return &served{t: t, server: providerserver.NewProtocol6(New("test")())()}
+}
+
 func serve(t *testing.T, agent *fakeAgent) served {
 	t.Helper()
 	return serveAt(t, text(agent.Addr()))
@@ -32,21 +39,59 @@ func serve(t *testing.T, agent *fakeAgent) served {
 // serveAt is serve for an address that may be unknown.
 func serveAt(t *testing.T, address tftypes.Value) served {
 	t.Helper()
-	s := served{t: t, server: providerserver.NewProtocol6(New("test")())()}
+	s := newServed(t)
 	s.configure(map[string]tftypes.Value{"address": address})
-	return s
+	return *s
 }
 
-// configure reads the schemas, and configures the provider with these arguments.
-func (s *served) configure(arguments map[string]tftypes.Value) {
+// providerSchemas reads the schemas once for all tests.
+var providerSchemas = sync.OnceValues(func() (*tfprotov6.GetProviderSchemaResponse, error) {
+	server := providerserver.NewProtocol6(New("test")())()
+	return server.GetProviderSchema(context.Background(), &tfprotov6.GetProviderSchemaRequest{})
+})
+
+func schemas(t *testing.T) *tfprotov6.GetProviderSchemaResponse {
+	t.Helper()
+	all, err := providerSchemas()
+	succeeds(t, err)
+	return all
+}
+
+// jsonConfig returns a configuration. The arguments are the fields of a JSON object.
+func jsonConfig(arguments string) *tfprotov6.DynamicValue {
+	return &tfprotov6.DynamicValue{JSON: []byte("{" + arguments + "}")}
+}
+
+// tryConfigure validates and applies a provider block of JSON fields, and returns the diagnostics.
+func (s *served) tryConfigure(arguments string) (complaint string) {
 	s.t.Helper()
-	var err error
-	if s.schemas, err = s.server.GetProviderSchema(s.t.Context(), &tfprotov6.GetProviderSchemaRequest{}); err != nil {
+	config := jsonConfig(arguments)
+	checked, err := s.server.ValidateProviderConfig(s.t.Context(), &tfprotov6.ValidateProviderConfigRequest{Config: config})
+	if err != nil {
 		s.t.Fatal(err)
 	}
-	resp, err := s.server.ConfigureProvider(s.t.Context(), &tfprotov6.ConfigureProviderRequest{Config: s.value(s.schemas.Provider.Block, arguments)})
-	if err != nil || len(resp.Diagnostics) > 0 {
-		s.t.Fatalf("configure: %v, %s", err, said(resp.Diagnostics))
+	if len(checked.Diagnostics) > 0 {
+		return said(checked.Diagnostics)
+	}
+	return s.setUp(config)
+}
+
+// setUp applies a provider block without the costly validation, and returns the diagnostics.
+func (s *served) setUp(config *tfprotov6.DynamicValue) (complaint string) {
+	s.t.Helper()
+	s.schemas = schemas(s.t)
+	resp, err := s.server.ConfigureProvider(s.t.Context(), &tfprotov6.ConfigureProviderRequest{Config: config})
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	return said(resp.Diagnostics)
+}
+
+// configure configures the provider with these arguments.
+func (s *served) configure(arguments map[string]tftypes.Value) {
+	s.t.Helper()
+	if complaint := s.setUp(s.value(schemas(s.t).Provider.Block, arguments)); complaint != "" {
+		s.t.Fatal(complaint)
 	}
 }
 
@@ -113,6 +158,12 @@ func (s served) invoke(name string, set map[string]tftypes.Value) (progress []st
 	return progress, complaint
 }
 
+func hasError(diagnostics []*tfprotov6.Diagnostic) bool {
+	return slices.ContainsFunc(diagnostics, func(d *tfprotov6.Diagnostic) bool {
+		return d.Severity == tfprotov6.DiagnosticSeverityError
+	})
+}
+
 func said(diagnostics []*tfprotov6.Diagnostic) string {
 	var b strings.Builder
 	for _, d := range diagnostics {
@@ -131,7 +182,7 @@ func TestActionEvent(t *testing.T) {
 	if complaint != "" || !slices.Equal(progress, []string{"fired deploy at n1"}) {
 		t.Errorf("progress %q, complaint %q", progress, complaint)
 	}
-	if err := fired(agent, 1, "v1")(nil); err != nil {
+	if err := checkFired(agent, 1, "v1"); err != nil {
 		t.Error(err)
 	}
 	_, complaint = s.invoke("gossip_event", map[string]tftypes.Value{"name": text("deploy"), "payload": text(strings.Repeat("x", 600))})

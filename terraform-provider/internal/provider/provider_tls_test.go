@@ -11,9 +11,6 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
-
-	"github.com/hashicorp/terraform-plugin-testing/helper/resource"
-	"github.com/hashicorp/terraform-plugin-testing/terraform"
 )
 
 // identity is a certificate for 127.0.0.1, for servers and clients, and its key, as PEM.
@@ -60,7 +57,7 @@ func behind(t *testing.T, agent *fakeAgent, cfg *tls.Config) string {
 	return "tls://" + l.Addr().String()
 }
 
-func TestAccProviderTLS(t *testing.T) {
+func TestProviderTLS(t *testing.T) {
 	t.Parallel()
 	agent := newFakeAgent(t, "n1", "")
 	pair, cert, key := identity(t)
@@ -71,63 +68,37 @@ func TestAccProviderTLS(t *testing.T) {
 		Certificates: []tls.Certificate{pair}, MinVersion: tls.VersionTLS13, ClientCAs: pool, ClientAuth: tls.RequireAnyClientCert,
 	})
 	dir := t.TempDir()
-	file := func(name, text string) string {
-		path := filepath.Join(dir, name)
-		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
-		return path
+	file := func(argument, text string) string {
+		path := filepath.Join(dir, fmt.Sprint(argument, len(text)))
+		succeeds(t, os.WriteFile(path, []byte(text), 0o600))
+		return fmt.Sprintf(`, %q: %q`, argument, path)
 	}
-	with := func(address, attributes string) string {
-		return fmt.Sprintf("provider \"gossip\" {\n  address = %q\n  %s\n}\n%s", address, attributes, readMembers)
-	}
-	check := resource.TestCheckResourceAttr("data.gossip_members.all", "total", "1")
-	trusted := fmt.Sprintf("ca_pem = %q\n", cert)
-	apply(t,
-		resource.TestStep{Config: with(open, ""), ExpectError: saying("trusted certificates")},
-		resource.TestStep{Config: with("tls://"+agent.Addr(), trusted), ExpectError: saying("rpc_tls_addr")},
-		resource.TestStep{Config: with(open, trusted+`tls_server_name = "other.invalid"`), ExpectError: saying("trusted certificates")},
-		resource.TestStep{Config: with(agent.Addr(), trusted), ExpectError: saying("No address uses TLS")},
-		resource.TestStep{Config: with(open, `ca_pem = "rubbish"`), ExpectError: saying("no PEM certificate found")},
-		resource.TestStep{Config: with(open, fmt.Sprintf("ca_file = %q", file("empty", ""))), ExpectError: saying("no PEM certificate found")},
-		resource.TestStep{Config: with(open, `ca_file = "/nowhere/ca.pem"`), ExpectError: saying("The TLS file cannot be read")},
-		resource.TestStep{Config: with(closed, trusted), ExpectError: saying("client certificate")},
-		resource.TestStep{
-			Config:      with(closed, trusted+fmt.Sprintf("client_cert_pem = %q\nclient_key_pem = %q", cert, "rubbish")),
-			ExpectError: saying("Invalid client certificate"),
-		},
-		resource.TestStep{Config: with(open, trusted), Check: check},
-		resource.TestStep{Config: with(open, "insecure_skip_verify = true"), Check: check},
-		resource.TestStep{
-			Config: with(closed, fmt.Sprintf("ca_file = %q\nclient_cert_file = %q\nclient_key_file = %q", file("ca", cert), file("cert", cert), file("key", key))),
-			Check:  check,
-		},
-	)
-}
+	at := func(address string) string { return fmt.Sprintf(`"address": %q, %s`, address, noRetries) }
+	trusted := fmt.Sprintf(`, "ca_pem": %q`, cert)
+	badKey := fmt.Sprintf(`, "client_cert_pem": %q, "client_key_pem": "rubbish"`, cert)
 
-// If the agent belongs to another cluster, it gets no requests with data.
-func TestAccProviderExpectedCluster(t *testing.T) {
-	t.Parallel()
-	agent, stock := newFakeAgent(t, "n1", ""), newFakeAgent(t, "n2", "")
-	agent.BecomeOurs()
-	with := func(agent *fakeAgent, cluster string) string {
-		return fmt.Sprintf("provider \"gossip\" {\n  address = %q\n  expected_cluster = %q\n}\n", agent.Addr(), cluster) +
-			"resource \"gossip_event\" \"e\" {\n  name = \"deploy\"\n}\ndata \"gossip_agent\" \"this\" {\n  depends_on = [gossip_event.e]\n}\n"
+	// The provider block is invalid.
+	wantError(t, newServed(t).tryConfigure(at(agent.Addr())+trusted), "No address uses TLS")
+	wantError(t, newServed(t).tryConfigure(at(open)+`, "ca_pem": "rubbish"`), "no PEM certificate found")
+	wantError(t, newServed(t).tryConfigure(at(open)+file("ca_file", "")), "no PEM certificate found")
+	wantError(t, newServed(t).tryConfigure(at(open)+`, "ca_file": "/nowhere/ca.pem"`), "The TLS file cannot be read")
+	wantError(t, newServed(t).tryConfigure(at(closed)+trusted+badKey), "Invalid client certificate")
+
+	// The handshake fails.
+	for arguments, want := range map[string]string{
+		at(open):                            "trusted certificates",
+		at("tls://"+agent.Addr()) + trusted: "rpc_tls_addr",
+		at(open) + trusted + `, "tls_server_name": "other.invalid"`: "trusted certificates",
+		at(closed) + trusted: "client certificate",
+	} {
+		serveWith(t, arguments).readFails("gossip_members", "", want)
 	}
-	apply(t,
-		resource.TestStep{Config: with(agent, "stage"), ExpectError: sayingAnyCase(`the agent belongs to the cluster "prod", but expected_cluster is "stage"`)},
-		resource.TestStep{Config: with(stock, "prod"), ExpectError: sayingAnyCase("the agent reports no cluster name")},
-		resource.TestStep{
-			PreConfig: func() {
-				if n := len(agent.Requests().Events) + len(stock.Requests().Events); n != 0 {
-					t.Errorf("%d events were fired at the wrong cluster", n)
-				}
-			},
-			Config: with(agent, "prod"),
-			Check: resource.ComposeAggregateTestCheckFunc(
-				resource.TestCheckResourceAttr("data.gossip_agent.this", "cluster", "prod"),
-				func(*terraform.State) error { return fired(agent, 1, "")(nil) },
-			),
-		},
-	)
+
+	serveWith(t, at(open)+trusted).wantObserver("n1")
+	serveWith(t, at(closed)+file("ca_file", cert)+file("client_cert_file", cert)+file("client_key_file", key)).wantObserver("n1")
+
+	// Without verification, the provider connects, but warns.
+	s := newServed(t)
+	wantError(t, s.tryConfigure(at(open)+`, "insecure_skip_verify": true`), "is not verified")
+	s.wantObserver("n1")
 }

@@ -25,7 +25,7 @@ import (
 )
 
 // This file has gossip_deploy. ../session/deploy.go waits for min_hosts, and
-// endtoend_deploy_test.go tests that wait, and that a bad release fails the apply.
+// resource_deploy_test.go tests that wait, and that a bad release fails the apply.
 
 // defaultHostsWait is enough for new hosts to install their packages.
 const defaultHostsWait = 10 * time.Minute

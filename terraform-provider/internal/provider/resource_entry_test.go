@@ -1,31 +1,13 @@
 package provider
 
 import (
-	"context"
 	"fmt"
-	"os"
-	"path/filepath"
-	"runtime"
-	"strings"
 	"testing"
 
-	"github.com/hashicorp/terraform-plugin-testing/helper/resource"
-	"github.com/hashicorp/terraform-plugin-testing/plancheck"
-	"github.com/hashicorp/terraform-plugin-testing/terraform"
-
-	"github.com/gossip/gossip/agent"
 	"github.com/gossip/gossip/agent/agenttest"
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/client"
 )
-
-const entryAddress = "gossip_entry.e"
-
-// entryConfig returns a configuration with one entry.
-func entryConfig(a *agent.Agent, key, arguments string) string {
-	return fmt.Sprintf("provider \"gossip\" {\n  address = %q\n}\nresource \"gossip_entry\" \"e\" {\n  key = %q\n  %s\n}\n",
-		a.RPCAddr(), key, arguments)
-}
 
 // writeEntry changes an entry as another client would; an empty value deletes it.
 func writeEntry(t *testing.T, c *client.Client, key, value string) func() {
@@ -37,141 +19,87 @@ func writeEntry(t *testing.T, c *client.Client, key, value string) func() {
 	}
 }
 
-// hasEntry checks the value on the agent; "" means that the entry must not exist.
-func hasEntry(t *testing.T, c *client.Client, key, want string) resource.TestCheckFunc {
-	return func(*terraform.State) error {
-		e, ok, err := c.KVGetStable(t.Context(), key)
-		if err != nil || ok != (want != "") || string(e.Value) != want {
-			return errorf("entry %s is %q (exists: %v, %v), want %q", key, e.Value, ok, err, want)
-		}
-		return nil
+// checkEntry checks the value on the agent; "" means that the entry must not exist.
+func checkEntry(t *testing.T, c *client.Client, key, want string) error {
+	e, ok, err := c.KVGetStable(t.Context(), key)
+	if err != nil || ok != (want != "") || string(e.Value) != want {
+		return fmt.Errorf("entry %s is %q (exists: %v, %v), want %q", key, e.Value, ok, err, want)
 	}
+	return nil
 }
 
-// TestAccEntry: the entry follows the configuration, also after other clients have changed or deleted it.
-func TestAccEntry(t *testing.T) {
-	t.Parallel()
+// newEntryCore returns another client of an agent, and a core for its entries.
+func newEntryCore(t *testing.T) (*client.Client, *core) {
 	a := agenttest.Start(t, "kv-1", nil)
-	c := agenttest.Dial(t, a)
-	config := entryConfig(a, "app/motd", `value = "hello"`)
-	writeEntry(t, c, "app/logo", "\xff\x00")()
-	apply(t,
-		resource.TestStep{Config: config, Check: hasEntry(t, c, "app/motd", "hello")},
-		resource.TestStep{Config: config, PlanOnly: true},
-		resource.TestStep{ResourceName: entryAddress, ImportState: true, ImportStateId: "app/motd", ImportStateVerify: true, ImportStateVerifyIdentifierAttribute: "key"},
-		resource.TestStep{
-			PreConfig: writeEntry(t, c, "app/motd", "changed"), Config: config,
-			ConfigPlanChecks: planned(plancheck.ResourceActionUpdate, entryAddress), Check: hasEntry(t, c, "app/motd", "hello"),
-		},
-		resource.TestStep{
-			PreConfig: writeEntry(t, c, "app/motd", ""), Config: config,
-			ConfigPlanChecks: planned(plancheck.ResourceActionCreate, entryAddress), Check: hasEntry(t, c, "app/motd", "hello"),
-		},
-		resource.TestStep{
-			Config:           entryConfig(a, "app/motd", `value_base64 = "/wE="`),
-			ConfigPlanChecks: planned(plancheck.ResourceActionUpdate, entryAddress), Check: hasEntry(t, c, "app/motd", "\xff\x01"),
-		},
-		resource.TestStep{
-			Config: entryConfig(a, "app/other", `value = "hello"`) +
-				"data \"gossip_entries\" \"app\" {\n  prefix = \"app/\"\n  depends_on = [gossip_entry.e]\n}\n",
-			ConfigPlanChecks: planned(plancheck.ResourceActionReplace, entryAddress),
-			Check: resource.ComposeAggregateTestCheckFunc(
-				hasEntry(t, c, "app/motd", ""),
-				resource.TestCheckResourceAttr("data.gossip_entries.app", "keys.#", "2"),
-				resource.TestCheckResourceAttr("data.gossip_entries.app", "values.app/other", "hello"),
-				resource.TestCheckResourceAttr("data.gossip_entries.app", "values_base64.app/logo", "/wA="),
-				resource.TestCheckResourceAttrPair("data.gossip_entries.app", "versions.app/other", entryAddress, "version"),
-			),
-		},
-	)
-	if err := hasEntry(t, c, "app/other", "")(nil); err != nil {
-		t.Error("after destroy:", err)
-	}
+	return agenttest.Dial(t, a), newCore(t, "gossip_entry", a.RPCAddr())
 }
 
-// changeAfterPlan changes an entry between plan and apply.
-type changeAfterPlan func()
-
-func (f changeAfterPlan) CheckPlan(_ context.Context, _ plancheck.CheckPlanRequest, _ *plancheck.CheckPlanResponse) {
-	f()
-}
-
-// TestAccEntryConflict: an entry that something else wrote is never overwritten or deleted without notice.
-func TestAccEntryConflict(t *testing.T) {
+// The entry follows the configuration, also after other clients have changed or deleted it.
+func TestEntry(t *testing.T) {
 	t.Parallel()
-	a := agenttest.Start(t, "kv-1", nil)
-	c := agenttest.Dial(t, a)
-	changed := func(value string) resource.ConfigPlanChecks {
-		return resource.ConfigPlanChecks{PreApply: []plancheck.PlanCheck{changeAfterPlan(writeEntry(t, c, "k", value))}}
-	}
-	writeEntry(t, c, "k", "theirs")()
-	apply(t,
-		resource.TestStep{Config: entryConfig(a, "k", `value = "mine"`), ExpectError: saying("terraform import gossip_entry.NAME 'k'")},
-		resource.TestStep{PreConfig: writeEntry(t, c, "k", ""), Config: entryConfig(a, "k", `value = "mine"`), Check: hasEntry(t, c, "k", "mine")},
-		resource.TestStep{
-			Config: entryConfig(a, "k", `value = "mine 2"`), ConfigPlanChecks: changed("theirs"),
-			ExpectError: sayingAnyCase(`the entry "k" has changed since the plan: it has version`),
-		},
-		resource.TestStep{PreConfig: func() {
-			if err := hasEntry(t, c, "k", "theirs")(nil); err != nil {
-				t.Error(err)
-			}
-		}, Config: entryConfig(a, "k", `value = "mine 2"`), ConfigPlanChecks: changed(""), ExpectError: saying("was deleted since the plan")},
-		resource.TestStep{
-			Config: entryConfig(a, "k", "value = \"mine 3\"\n  overwrite = true"), ConfigPlanChecks: changed("theirs"),
-			Check: hasEntry(t, c, "k", "mine 3"),
-		},
-	)
-}
+	other, c := newEntryCore(t)
+	const hello = `"key": "app/motd", "value": "hello"`
+	c.applies(toCreate, hello)
+	c.imports("app/motd")
 
-// TestAccEntrySecret: the value of value_wo is never in the state, but changes of it on the agent are found.
-func TestAccEntrySecret(t *testing.T) {
-	t.Parallel()
-	a := agenttest.Start(t, "kv-1", nil)
-	c := agenttest.Dial(t, a)
-	config := func(value, version string) string {
-		return entryConfig(a, "secret", fmt.Sprintf("value_wo = %q\n  value_wo_version = %q", value, version))
-	}
-	apply(t,
-		resource.TestStep{Config: config("sesame-1", "1"), Check: resource.ComposeAggregateTestCheckFunc(hasEntry(t, c, "secret", "sesame-1"), notKept("sesame"))},
-		resource.TestStep{Config: config("sesame-2", "1"), PlanOnly: true},
-		resource.TestStep{Config: config("sesame-2", "2"), Check: resource.ComposeAggregateTestCheckFunc(hasEntry(t, c, "secret", "sesame-2"), notKept("sesame"))},
-		resource.TestStep{
-			PreConfig: writeEntry(t, c, "secret", "sesame-3"), Config: config("sesame-2", "2"),
-			ConfigPlanChecks: planned(plancheck.ResourceActionUpdate, entryAddress),
-			Check:            resource.ComposeAggregateTestCheckFunc(hasEntry(t, c, "secret", "sesame-2"), notKept("sesame")),
-		},
-	)
-}
+	writeEntry(t, other, "app/motd", "changed")()
+	c.applies(toUpdate, hello)
+	succeeds(t, checkEntry(t, other, "app/motd", "hello"))
 
-// TestAccEntryWait: apply succeeds only when all handlers have succeeded, and otherwise names the members.
-func TestAccEntryWait(t *testing.T) {
-	t.Parallel()
-	if runtime.GOOS == "windows" {
-		t.Skip("the handler is a shell script")
-	}
-	good := filepath.Join(t.TempDir(), "good")
-	cluster := agenttest.Cluster(t, "kv", 2, func(i int, cfg *agent.Config) {
-		if i == 1 {
-			cfg.EventHandlers = []string{"entry:app/=grep -q good || test -e " + good + " || { echo 'not \033good'; exit 1; }"}
-		}
+	writeEntry(t, other, "app/motd", "")()
+	c.applies(toCreate, hello)
+	c.applies(toUpdate, `"key": "app/motd", "value_base64": "/wE="`)
+	succeeds(t, checkEntry(t, other, "app/motd", "\xff\x01"))
+
+	c.applies(toReplace, `"key": "app/other", "value": "hello"`)
+	writeEntry(t, other, "app/logo", "\xff\x00")()
+	writeEntry(t, other, "outside", "1")()
+	c.configure().reads("gossip_entries", `"prefix": "app/"`, attributes{
+		"keys.#": "2", "values.app/other": "hello", "values_base64.app/logo": "/wA=",
+		"versions.app/other": flatten(t, c.state["this"].value)["version"],
 	})
-	wait := func(value string) string {
-		return entryConfig(cluster[0], "app/x", fmt.Sprintf("value = %q\n  wait = { timeout = \"%s\" }", value, map[bool]string{true: "1m", false: "6s"}[value == "good"]))
+
+	c.destroys()
+	succeeds(t, checkEntry(t, other, "app/other", ""))
+}
+
+// An entry that another client has written is never overwritten without notice.
+func TestEntryConflict(t *testing.T) {
+	t.Parallel()
+	other, c := newEntryCore(t)
+	writeEntry(t, other, "k", "theirs")()
+	c.applyFails(`"key": "k", "value": "mine"`, "terraform import gossip_entry.NAME 'k'")
+
+	writeEntry(t, other, "k", "")()
+	c.applies(toCreate, `"key": "k", "value": "mine"`)
+	succeeds(t, checkEntry(t, other, "k", "mine"))
+
+	c.afterPlan = writeEntry(t, other, "k", "theirs")
+	c.applyFails(`"key": "k", "value": "mine 2"`, `the entry "k" has changed since the plan: it has version`)
+	succeeds(t, checkEntry(t, other, "k", "theirs"))
+
+	c.afterPlan = writeEntry(t, other, "k", "")
+	c.applyFails(`"key": "k", "value": "mine 2"`, "was deleted since the plan")
+
+	c.afterPlan = writeEntry(t, other, "k", "theirs")
+	c.applies(toCreate, `"key": "k", "value": "mine 3", "overwrite": true`)
+	succeeds(t, checkEntry(t, other, "k", "mine 3"))
+}
+
+// The value of value_wo is never in the state, but changes of it on the agent are found.
+func TestEntrySecret(t *testing.T) {
+	t.Parallel()
+	other, c := newEntryCore(t)
+	expect := func(want effect, value, version, stored string) {
+		t.Helper()
+		c.applies(want, fmt.Sprintf(`"key": "secret", "value_wo": %q, "value_wo_version": %q`, value, version))
+		c.hides("sesame")
+		succeeds(t, checkEntry(t, other, "secret", stored))
 	}
-	apply(t,
-		resource.TestStep{Config: wait("good"), Check: resource.TestCheckResourceAttr(entryAddress, "complete", "true")},
-		resource.TestStep{Config: wait("bad"), ExpectError: saying("1 of 2 members have not applied the entry:\n  - kv-2: handler")},
-		resource.TestStep{
-			PreConfig: func() {
-				if err := os.WriteFile(good, nil, 0o600); err != nil {
-					t.Fatal(err)
-				}
-			},
-			Config:           strings.Replace(wait("bad"), "6s", "1m", 1),
-			ConfigPlanChecks: planned(plancheck.ResourceActionUpdate, entryAddress),
-			Check:            resource.TestCheckResourceAttr(entryAddress, "complete", "true"),
-		},
-		resource.TestStep{Config: strings.Replace(wait("bad"), "6s", "1m", 1), PlanOnly: true},
-	)
+
+	expect(toCreate, "sesame-1", "1", "sesame-1")
+	expect(noChange, "sesame-2", "1", "sesame-1")
+	expect(toUpdate, "sesame-2", "2", "sesame-2")
+	writeEntry(t, other, "secret", "sesame-3")()
+	expect(toUpdate, "sesame-2", "2", "sesame-2")
 }

@@ -1,245 +1,291 @@
 package provider
 
 import (
-	"bytes"
+	"encoding/base64"
 	"fmt"
-	"os"
+	"slices"
 	"strings"
 	"testing"
+	"time"
 
-	"github.com/hashicorp/terraform-plugin-testing/helper/resource"
-	"github.com/hashicorp/terraform-plugin-testing/plancheck"
-	"github.com/hashicorp/terraform-plugin-testing/terraform"
+	"github.com/hashicorp/terraform-plugin-go/tftypes"
 
 	"github.com/gossip/gossip/agent/api"
 )
 
-const deploy = "gossip_event.deploy"
-
-func event(arguments string) string {
-	return "resource \"gossip_event\" \"deploy\" {\n  name = \"deploy\"\n" + arguments + "\n}\n"
+// newEventCore returns a Serf agent, and a core for its events.
+func newEventCore(t *testing.T) (*fakeAgent, *core) {
+	agent := newFakeAgent(t, "n1", "")
+	return agent, newCore(t, "gossip_event", agent.Addr())
 }
 
-// fired checks the number of events, and the last one.
-func fired(agent *fakeAgent, times int, payload string) resource.TestCheckFunc {
-	return func(*terraform.State) error {
-		events := agent.Requests().Events
-		if len(events) != times {
-			return errorf("%d events were fired, want %d: %+v", len(events), times, events)
-		}
-		if last := events[len(events)-1]; last.Name != "deploy" || string(last.Payload) != payload {
-			return errorf("the last event is %s with payload %q, want deploy with %q", last.Name, last.Payload, payload)
-		}
-		return nil
+// deployWith returns the event deploy with further arguments.
+func deployWith(arguments string) string { return fields(`"name": "deploy"`, arguments) }
+
+// wantEvents expects all events so far, each as NAME:PAYLOAD.
+func wantEvents(t *testing.T, agent *fakeAgent, want ...string) {
+	t.Helper()
+	var got []string
+	for _, e := range agent.Requests().Events {
+		got = append(got, e.Name+":"+string(e.Payload))
+	}
+	if !slices.Equal(got, want) {
+		t.Fatalf("the events are %q, want %q", got, want)
 	}
 }
 
-func planned(action plancheck.ResourceActionType, address string) resource.ConfigPlanChecks {
-	return resource.ConfigPlanChecks{PreApply: []plancheck.PlanCheck{plancheck.ExpectResourceAction(address, action)}}
-}
-
-func TestAccEventFiresOnce(t *testing.T) {
-	t.Parallel()
-	agent := newFakeAgent(t, "n1", "")
-	apply(t,
-		resource.TestStep{
-			Config: provided(agent, event(`payload = "v1"`)),
-			Check: resource.ComposeAggregateTestCheckFunc(
-				fired(agent, 1, "v1"),
-				resource.TestCheckResourceAttr(deploy, "fired_by", "n1"),
-				resource.TestCheckResourceAttr(deploy, "coalesce", "false"),
-				resource.TestCheckResourceAttrSet(deploy, "fired_at"),
-			),
-		},
-		resource.TestStep{
-			Config:           provided(agent, event(`payload = "v1"`)),
-			ConfigPlanChecks: planned(plancheck.ResourceActionNoop, deploy),
-			Check:            fired(agent, 1, "v1"),
-		},
-		resource.TestStep{ // a change of no consequence for the event
-			Config:           provided(agent, event("payload = \"v1\"\n timeouts = { create = \"5s\" }")),
-			ConfigPlanChecks: planned(plancheck.ResourceActionUpdate, deploy),
-			Check:            fired(agent, 1, "v1"),
-		},
-	)
-}
-
-func TestAccEventFiresAgain(t *testing.T) {
-	t.Parallel()
-	agent := newFakeAgent(t, "n1", "")
-	replaced := planned(plancheck.ResourceActionReplace, deploy)
-	by := func(release string) string {
-		return "resource \"terraform_data\" \"release\" {\n  input = \"" + release + "\"\n}\n" +
-			event("lifecycle {\n    replace_triggered_by = [terraform_data.release]\n  }")
+// checkFired checks the number of events, and the last one.
+func checkFired(agent *fakeAgent, times int, payload string) error {
+	events := agent.Requests().Events
+	if len(events) != times {
+		return fmt.Errorf("%d events were fired, want %d: %+v", len(events), times, events)
 	}
-	apply(t,
-		resource.TestStep{Config: provided(agent, event(`triggers = { release = "1" }`)), Check: fired(agent, 1, "")},
-		resource.TestStep{Config: provided(agent, event(`triggers = { release = "2" }`)), ConfigPlanChecks: replaced, Check: fired(agent, 2, "")},
-		resource.TestStep{Config: provided(agent, event(`payload = "two"`)), ConfigPlanChecks: replaced, Check: fired(agent, 3, "two")},
-		resource.TestStep{Config: provided(agent, event(`payload_base64 = "AP8="`)), ConfigPlanChecks: replaced, Check: fired(agent, 4, "\x00\xff")},
-		resource.TestStep{Config: provided(agent, event(`coalesce = true`)), ConfigPlanChecks: replaced, Check: fired(agent, 5, "")},
-		resource.TestStep{Config: provided(agent, by("a")), Check: fired(agent, 6, "")},
-		resource.TestStep{Config: provided(agent, by("b")), ConfigPlanChecks: replaced, Check: fired(agent, 7, "")},
-		resource.TestStep{Config: provided(agent, by("b")), Taint: []string{deploy}, ConfigPlanChecks: replaced, Check: fired(agent, 8, "")},
-	)
-	if first, fifth := agent.Requests().Events[0], agent.Requests().Events[4]; first.Coalesce || !fifth.Coalesce {
-		t.Errorf("coalesce was sent as %v and %v, want false and true", first.Coalesce, fifth.Coalesce)
+	if last := events[len(events)-1]; last.Name != "deploy" || string(last.Payload) != payload {
+		return fmt.Errorf("the last event is %s with payload %q, want deploy with %q", last.Name, last.Payload, payload)
 	}
+	return nil
 }
 
-func TestAccEventWriteOnlyPayload(t *testing.T) {
+// Neither a second apply, nor a change without effect on the event, nor a destruction fires it.
+func TestEventFiresOnce(t *testing.T) {
 	t.Parallel()
-	const marker = "marker-that-must-not-be-kept"
-	agent := newFakeAgent(t, "n1", "")
-	secret := func(value, version string) string {
-		return provided(agent, event("payload_wo = \""+value+"\"\n payload_wo_version = "+version))
-	}
-	notKept := func(s *terraform.State) error {
-		if strings.Contains(s.String(), marker) {
-			return errorf("the state holds the write-only payload:\n%s", s)
-		}
-		return nil
-	}
-	apply(t,
-		resource.TestStep{Config: secret(marker, "1"), Check: resource.ComposeAggregateTestCheckFunc(fired(agent, 1, marker), notKept)},
-		resource.TestStep{Config: secret(marker+"-2", "1"), ConfigPlanChecks: planned(plancheck.ResourceActionNoop, deploy)},
-		resource.TestStep{
-			Config:           secret(marker+"-2", `"two"`),
-			ConfigPlanChecks: planned(plancheck.ResourceActionReplace, deploy),
-			Check:            resource.ComposeAggregateTestCheckFunc(fired(agent, 2, marker+"-2"), notKept),
-		},
-	)
+	agent, c := newEventCore(t)
+	c.applies(toCreate, deployWith(`"payload": "v1"`))
+	c.has(attributes{"fired_by": "n1", "coalesce": "false", "lamport_time": absent, "baseline": absent, "approved.#": "0"})
+	_, err := time.Parse(time.RFC3339, flatten(t, c.state["this"].value)["fired_at"])
+	succeeds(t, err)
+
+	c.applies(toUpdate, deployWith(`"payload": "v1", "timeouts": {"create": "5s"}`))
+	c.applies(toUpdate, deployWith(`"payload": "v1", "wait": {}`))
+	c.destroys()
+	wantEvents(t, agent, "deploy:v1")
 }
 
-func TestAccEventFailure(t *testing.T) {
+// A change of each single argument of the event fires it again.
+func TestEventFiresAgain(t *testing.T) {
 	t.Parallel()
-	agent := newFakeAgent(t, "n1", "")
-	config := provided(agent, event(`payload = "v1"`))
-	apply(t,
-		resource.TestStep{
-			PreConfig:   func() { agent.Fail(api.CommandEvent, "user event exceeds configured limit") },
-			Config:      config,
-			ExpectError: saying("user event exceeds configured limit"),
-		},
-		resource.TestStep{ // the answer is lost: never a second time within one apply
-			PreConfig: func() {
-				agent.Fail(api.CommandEvent, "")
-				agent.Drop(api.CommandEvent, 1)
-			},
-			Config:      strings.Replace(config, "max = 0", "max = 5", 1),
-			ExpectError: saying("The event may have been fired"),
-		},
-		resource.TestStep{Config: config, Check: fired(agent, 2, "v1")},
-	)
-}
-
-// A failed connection attempt can be repeated, because nothing was sent yet.
-func TestAccEventRetriesBeforeSending(t *testing.T) {
-	t.Parallel()
-	agent := newFakeAgent(t, "n1", "")
-	agent.Drop(api.CommandHandshake, 1)
-	agent.Drop(api.CommandStats, 1)
-	config := strings.Replace(provided(agent, event("")), "max = 0", "max = 2\n min_wait = \"1ms\"", 1)
-	apply(t, resource.TestStep{
-		Config: strings.Replace(config, "{ max = 2\n", "{\n max = 2\n", 1),
-		Check:  fired(agent, 1, ""),
-	})
-}
-
-func TestAccEventRefusesArguments(t *testing.T) {
-	t.Parallel()
-	agent := newFakeAgent(t, "n1", "")
-	large := strings.Repeat("x", defaultEventSizeLimit-len("deploy")+1)
-	tests := map[string]struct{ config, want string }{
-		"name":         {"resource \"gossip_event\" \"deploy\" {\n  name = \"\"\n}\n", "the name is empty"},
-		"handler name": {"resource \"gossip_event\" \"deploy\" {\n  name = \"a=b\"\n}\n", "no handler user:NAME can subscribe"},
-		"two payloads": {event("payload = \"a\"\n payload_base64 = \"YQ==\""), "cannot be configured together"},
-		"base64":       {event(`payload_base64 = "?"`), "base64encode"},
-		"no version":   {event(`payload_wo = "a"`), "must be specified when"},
-		"only version": {event(`payload_wo_version = 1`), "must be specified when"},
-		"size":         {event(`payload = "` + large + `"`), "have 513 bytes, but agents accept at most 512"},
-		"secret size":  {event("payload_wo = \"" + large + "\"\n payload_wo_version = 1"), "have 513 bytes"},
-	}
-	for name, tt := range tests {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			apply(t, resource.TestStep{Config: provided(agent, tt.config), PlanOnly: true, ExpectError: saying(tt.want)})
-		})
-	}
-	t.Run("raised limit", func(t *testing.T) {
-		t.Parallel()
-		apply(t, resource.TestStep{
-			Config: strings.Replace(provided(agent, event(`payload = "`+large+`"`)), "retry =", "event_size_limit = 1024\n  retry =", 1),
-			Check:  resource.TestCheckResourceAttr(deploy, "payload", large),
-		})
-	})
-}
-
-func TestAccEventNeedsNoAgentOnceFired(t *testing.T) {
-	t.Parallel()
-	agent := newFakeAgent(t, "n1", "")
-	config := provided(agent, event(""))
-	apply(t,
-		resource.TestStep{Config: config},
-		resource.TestStep{PreConfig: agent.Stop, Config: config, PlanOnly: true},
-		resource.TestStep{Config: config, Destroy: true},
-	)
-}
-
-func TestAccEventRefusesImport(t *testing.T) {
-	t.Parallel()
-	agent := newFakeAgent(t, "n1", "")
-	apply(t, resource.TestStep{
-		Config: provided(agent, event("")), ResourceName: deploy, ImportState: true, ImportStateId: "deploy",
-		ExpectError: saying("A gossip_event cannot be imported"),
-	})
-}
-
-// Neither the token nor a write-only payload may get into the provider's log, at any level.
-func TestAccSecretsAreNotLogged(t *testing.T) { // not parallel: it sets the environment
-	const token, payload = "marker-of-the-token", "marker-of-the-payload"
-	dir := t.TempDir()
-	path, tokenFile, payloadFile := dir+"/terraform.log", dir+"/token", dir+"/payload"
-	for file, text := range map[string]string{tokenFile: token, payloadFile: payload} { // the framework logs the configuration
-		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
-			t.Fatal(err)
+	for _, tc := range []struct{ before, after, first, second string }{
+		{`"triggers": {"release": "1"}`, `"triggers": {"release": "2"}`, "", ""},
+		{`"triggers": {"release": "1"}`, ``, "", ""},
+		{``, `"payload": "two"`, "", "two"},
+		{`"payload": "one"`, `"payload": "two"`, "one", "two"},
+		{``, `"payload_base64": "AP8="`, "", "\x00\xff"},
+		{``, `"coalesce": true`, "", ""},
+	} {
+		agent, c := newEventCore(t)
+		c.applies(toCreate, deployWith(tc.before))
+		c.applies(toReplace, deployWith(tc.after))
+		wantEvents(t, agent, "deploy:"+tc.first, "deploy:"+tc.second)
+		if events := agent.Requests().Events; events[0].Coalesce || events[1].Coalesce != strings.Contains(tc.after, "coalesce") {
+			t.Errorf("%s: the events are %+v", tc.after, events)
 		}
 	}
-	t.Setenv("TF_LOG", "TRACE")
-	t.Setenv("TF_ACC_LOG_PATH", path)
-	agent := newFakeAgent(t, "n1", token)
-	apply(t, resource.TestStep{
-		Config: fmt.Sprintf("provider \"gossip\" {\n  address = %q\n  token = file(%q)\n}\n", agent.Addr(), tokenFile) +
-			event(fmt.Sprintf("payload_wo = file(%q)\n payload_wo_version = 1", payloadFile)),
-		Check: fired(agent, 1, payload),
-	})
-	log, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if !bytes.Contains(log, []byte("request succeeded")) {
-		t.Fatal("the log has no word of the provider's, so it proves nothing")
-	}
-	for line := range bytes.Lines(log) {
-		for _, marker := range []string{token, payload} {
-			if bytes.Contains(line, []byte(marker)) {
-				t.Errorf("the log holds %q: %s", marker, line)
-			}
-		}
-	}
+
+	agent, c := newEventCore(t)
+	c.applies(toCreate, `"name": "deploy"`)
+	c.applies(toReplace, `"name": "restart"`)
+	wantEvents(t, agent, "deploy:", "restart:")
 }
 
 // The event is fired again only if a value changes, not if it is written in another way.
-func TestAccEventTriggersThatMeanTheSame(t *testing.T) {
+func TestEventTriggersThatMeanTheSame(t *testing.T) {
 	t.Parallel()
-	agent := newFakeAgent(t, "n1", "")
-	var steps []resource.TestStep
-	for _, arguments := range []string{"triggers = {}", "", "triggers = { a = null }", `payload = ""`, "triggers = { a = null, b = null }\n payload = null", "triggers = {}"} {
-		steps = append(steps, resource.TestStep{Config: provided(agent, event(arguments)), Check: fired(agent, 1, "")})
+	agent, c := newEventCore(t)
+	c.applies(toCreate, deployWith(`"triggers": {}`))
+	c.applies(noChange, deployWith(`"triggers": {"a": null, "b": null}`))
+	c.applies(toUpdate, deployWith(``))
+	c.applies(toUpdate, deployWith(`"triggers": {"a": null}`))
+	c.applies(toUpdate, deployWith(`"payload": ""`))
+	wantEvents(t, agent, "deploy:")
+
+	c.applies(toReplace, deployWith(`"triggers": {"a": "1", "b": null}`))
+	c.applies(noChange, deployWith(`"triggers": {"a": "1"}`))
+}
+
+// Only the version of a write-only payload fires the event again.
+func TestEventWriteOnlyPayload(t *testing.T) {
+	t.Parallel()
+	agent, c := newEventCore(t)
+	c.applies(toCreate, deployWith(`"payload_wo": "sesame-1", "payload_wo_version": "1"`))
+	c.hides("sesame")
+	c.applies(noChange, deployWith(`"payload_wo": "sesame-2", "payload_wo_version": "1"`))
+	c.applies(toReplace, deployWith(`"payload_wo": "sesame-2", "payload_wo_version": "two"`))
+	wantEvents(t, agent, "deploy:sesame-1", "deploy:sesame-2")
+}
+
+// One apply fires an event at most once. The resource is saved only if members may have got it.
+func TestEventFailure(t *testing.T) {
+	t.Parallel()
+	agent, c := newEventCore(t)
+	c.settings = `"retry": {"max": 5}`
+	arguments := deployWith(`"payload": "v1"`)
+
+	agent.Fail(api.CommandEvent, "user event exceeds configured limit")
+	c.applyFails(arguments, "user event exceeds configured limit")
+	c.plans(toCreate, arguments)
+
+	// The response is lost.
+	agent.Fail(api.CommandEvent, "")
+	agent.Drop(api.CommandEvent, 1)
+	c.applyFails(arguments, "The event may have been fired")
+	wantEvents(t, agent, "deploy:v1")
+
+	c.applies(toReplace, arguments)
+	wantEvents(t, agent, "deploy:v1", "deploy:v1")
+}
+
+// A failed connection attempt can be repeated, because nothing was sent yet.
+func TestEventRetriesBeforeSending(t *testing.T) {
+	t.Parallel()
+	agent, c := newEventCore(t)
+	c.settings = `"retry": {"max": 2, "min_wait": "1ms"}`
+	agent.Drop(api.CommandHandshake, 1)
+	agent.Drop(api.CommandStats, 1)
+	c.applies(toCreate, deployWith(""))
+	wantEvents(t, agent, "deploy:")
+}
+
+func TestEventRefusesArguments(t *testing.T) {
+	t.Parallel()
+	_, c := newEventCore(t)
+	for arguments, want := range map[string]string{
+		`"name": ""`:    "the name is empty",
+		`"name": "a=b"`: "no handler user:NAME can subscribe",
+
+		deployWith(`"payload": "a", "payload_base64": "YQ=="`): "cannot be configured together",
+		deployWith(`"payload_base64": "?"`):                    "base64encode",
+		deployWith(`"payload_wo": "a"`):                        "must be specified when",
+		deployWith(`"payload_wo_version": "1"`):                "must be specified when",
+	} {
+		c.planFails(arguments, want)
 	}
-	apply(t, append(steps,
-		resource.TestStep{Config: provided(agent, event(`triggers = { a = "1", b = null }`)), Check: fired(agent, 2, "")},
-		resource.TestStep{Config: provided(agent, event(`triggers = { a = "1" }`)), Check: fired(agent, 2, "")},
-		resource.TestStep{Config: provided(agent, event(`triggers = { a = "2" }`)), Check: fired(agent, 3, "")},
-	)...)
+}
+
+// A plan rejects an event whose name and payload exceed the limit of the provider block.
+func TestEventSizeLimit(t *testing.T) {
+	t.Parallel()
+	_, c := newEventCore(t)
+	largest := strings.Repeat("x", 512-len("deploy"))
+	c.plans(toCreate, deployWith(`"payload": "`+largest+`"`))
+
+	large := largest + "x"
+	for _, payload := range []string{
+		`"payload": "` + large + `"`,
+		`"payload_base64": "` + base64.StdEncoding.EncodeToString([]byte(large)) + `"`,
+		`"payload_wo": "` + large + `", "payload_wo_version": "1"`,
+	} {
+		c.planFails(deployWith(payload), "have 513 bytes, but agents accept at most 512")
+	}
+
+	c.settings = `"event_size_limit": 1024`
+	c.applies(toCreate, deployWith(`"payload": "`+large+`"`))
+	c.has(attributes{"payload": large})
+}
+
+func TestEventNeedsNoAgentOnceFired(t *testing.T) {
+	t.Parallel()
+	agent, c := newEventCore(t)
+	c.applies(toCreate, deployWith(""))
+	agent.Stop()
+	c.plans(noChange, deployWith(""))
+	c.destroys()
+}
+
+func TestEventRefusesImport(t *testing.T) {
+	t.Parallel()
+	_, c := newEventCore(t)
+	_, errs := c.tryImport("deploy")
+	wantError(t, errs, "A gossip_event cannot be imported")
+}
+
+func TestEventOnDestroy(t *testing.T) {
+	t.Parallel()
+	agent, c := newEventCore(t)
+	c.applies(toCreate, deployWith(`"on_destroy": {"name": "undeploy", "payload": "v1"}`))
+	wantEvents(t, agent, "deploy:")
+	c.destroys()
+	wantEvents(t, agent, "deploy:", "undeploy:v1")
+}
+
+// With wait, a failed handler fails the apply, unless it is accepted. A Serf agent fires nothing.
+func TestEventReceipts(t *testing.T) {
+	t.Parallel()
+	agent, c := newEventCore(t)
+	c.applyFails(deployWith(`"wait": {}`), unsupported)
+	wantEvents(t, agent)
+
+	failed := []api.HandlerRun{{Command: "deploy.sh", State: "failed", Exit: 3, Error: "exit status 3"}}
+	agent.BecomeOurs(
+		api.EventReceipt{Node: "n1", Status: api.ReceiptOK},
+		api.EventReceipt{Node: "n2", Status: api.ReceiptFailed, Handlers: failed},
+		api.EventReceipt{Node: "s1", Status: api.ReceiptUnknown},
+	)
+	c.applyFails(deployWith(`"wait": {}`), "- n2: the handler failed (deploy.sh: exit status 3)")
+	c.applies(toReplace, deployWith(`"wait": {"accept_failures": 1}`))
+	c.has(attributes{"receipts.n2": "failed", "receipts.s1": "unknown", "lamport_time": "2"})
+	wantEvents(t, agent, "deploy:", "deploy:")
+}
+
+const unsupported = "Serf agents and older gossip agents do not support this"
+
+// A replacement fires on_destroy before the new event, but not for an event that has failed.
+func TestOnDestroyOfAReplacedEvent(t *testing.T) {
+	t.Parallel()
+	agent, c := newEventCore(t)
+	version := func(v string) string {
+		return deployWith(fmt.Sprintf(`"payload": %q, "wait": {}, "on_destroy": {"name": "end", "payload": %[1]q}`, v))
+	}
+	agent.BecomeOurs(api.EventReceipt{Node: "n1", Status: api.ReceiptFailed})
+	c.applyFails(version("bad"), "did not handle")
+
+	agent.BecomeOurs(api.EventReceipt{Node: "n1", Status: api.ReceiptOK})
+	c.applies(toReplace, version("v1"))
+	c.applies(toReplace, version("v2"))
+	wantEvents(t, agent, "deploy:bad", "deploy:v1", "end:v1", "deploy:v2")
+}
+
+// If on_destroy cannot be fired, the resource stays, so that the next apply tries again.
+func TestOnDestroyFails(t *testing.T) {
+	t.Parallel()
+	agent, c := newEventCore(t)
+	c.applies(toCreate, deployWith(`"on_destroy": {"name": "end"}`))
+	agent.Fail(api.CommandEvent, "disk full")
+	wantError(t, c.apply(nil), "disk full")
+
+	agent.Fail(api.CommandEvent, "")
+	c.destroys()
+	wantEvents(t, agent, "deploy:", "end:")
+}
+
+// Otherwise only the destruction would show that agents reject the event.
+func TestPlanWarnsOfSizeOfOnDestroy(t *testing.T) {
+	t.Parallel()
+	for size, warns := range map[int]bool{508: false, 509: true} {
+		_, c := newEventCore(t)
+		c.plans(toCreate, deployWith(`"on_destroy": {"name": "down", "payload": "`+strings.Repeat("x", size)+`"}`))
+		if (c.warnings.Len() > 0) != warns {
+			t.Errorf("with %d bytes, the warnings are %q", size, &c.warnings)
+		}
+	}
+}
+
+// A value that is known only after the apply may differ from the state, so it fires the event again.
+func TestEventWithUnknownArgument(t *testing.T) {
+	t.Parallel()
+	_, c := newEventCore(t)
+	c.applies(toCreate, deployWith(""))
+	unknown := tftypes.NewValue(tftypes.String, tftypes.UnknownValue)
+	triggers := tftypes.Map{ElementType: tftypes.String}
+	for _, arguments := range []map[string]tftypes.Value{
+		{"payload": unknown},
+		{"payload_base64": unknown},
+		{"triggers": tftypes.NewValue(triggers, tftypes.UnknownValue)},
+		{"triggers": tftypes.NewValue(triggers, map[string]tftypes.Value{"a": unknown})},
+	} {
+		arguments["name"] = text("deploy")
+		actions, errs := c.planAll(map[string]block{"this": {arguments: arguments}})
+		if got := effectOf(actions); errs != "" || got != toReplace {
+			t.Errorf("%v: the plan has %s and the errors %q", arguments, got, errs)
+		}
+	}
 }

@@ -2,81 +2,56 @@ package provider
 
 import (
 	"fmt"
-	"regexp"
 	"testing"
-
-	"github.com/hashicorp/terraform-plugin-testing/helper/resource"
-	"github.com/hashicorp/terraform-plugin-testing/plancheck"
-	"github.com/hashicorp/terraform-plugin-testing/terraform"
 
 	"github.com/gossip/gossip/agent/agenttest"
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/service"
 )
 
-// TestAccExternalService: the service follows the configuration, also after other clients have changed it.
-func TestAccExternalService(t *testing.T) {
+// The service follows the configuration, also after other clients have changed it.
+func TestExternalService(t *testing.T) {
 	t.Parallel()
 	a := agenttest.Start(t, "external-1", nil)
-	c := agenttest.Dial(t, a)
-	const address = "gossip_external_service.db"
-	config := func(label, node, arguments string) string {
-		return fmt.Sprintf("provider \"gossip\" {\n  address = %q\n}\nresource \"gossip_external_service\" %q {\n"+
-			"  node = %q\n  name = \"db\"\n  address = \"db.invalid\"\n  %s\n}\n", a.RPCAddr(), label, node, arguments)
-	}
-	has := func(want string) resource.TestCheckFunc {
-		return func(*terraform.State) error {
-			nodes, _, err := c.Nodes(t.Context())
-			got := ""
-			for _, one := range api.Candidates(nodes, service.Selector{}) {
-				got += fmt.Sprint(one.Instance.Address, " ", one.Instance.Port, " ", one.Instance.Weight, " ", one.Instance.Tags, " ", one.Instance.Meta)
-			}
-			if err != nil || got != want {
-				return errorf("got %q, %v; want %q", got, err, want)
-			}
-			return nil
+	other, c := agenttest.Dial(t, a), newCore(t, "gossip_external_service", a.RPCAddr())
+	wantInstance := func(want string) {
+		t.Helper()
+		nodes, _, err := other.Nodes(t.Context())
+		got := ""
+		for _, one := range api.Candidates(nodes, service.Selector{}) {
+			i := one.Instance
+			got += fmt.Sprintf("%s %d %d %v %v", i.Address, i.Port, i.Weight, i.Tags, i.Meta)
+		}
+		if err != nil || got != want {
+			t.Fatalf("got %q, %v; want %q", got, err, want)
 		}
 	}
-	must := func(err error) {
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
-	full, registered := config("db", "rds", "port = 5432\nweight = 2\nservice_tags = [\"v16\"]\nmeta = { env = \"prod\" }"), "db.invalid 5432 200 [v16] map[env:prod]"
-	nulls := config("db", "rds", "port = 5432\nweight = 2\nservice_tags = [null, \"v16\"]\nmeta = { env = \"prod\", nothing = null }")
-	apply(t,
-		resource.TestStep{Config: config("db", "external-1", ""), ExpectError: regexp.MustCompile(`is\s+a\s+member`)},
-		resource.TestStep{
-			Config: full + readsExternal,
-			Check: resource.ComposeAggregateTestCheckFunc(has(registered),
-				resource.TestCheckResourceAttr("data.gossip_service.db", "endpoints.0", "db.invalid:5432"),
-				resource.TestCheckResourceAttr("data.gossip_members.all", "members.#", "1")),
-		},
-		resource.TestStep{ResourceName: address, ImportState: true, ImportStateId: "rds/db", ImportStateVerify: true, ImportStateVerifyIdentifierAttribute: "node"},
-		resource.TestStep{
-			PreConfig: func() {
-				_, err := c.ExternalRegister(t.Context(), api.ExternalRegisterRequest{Node: "rds", Definition: []byte(`{"name": "db", "address": "::1"}`)})
-				must(err)
-			},
-			Config: full, ConfigPlanChecks: planned(plancheck.ResourceActionUpdate, address), Check: has(registered),
-		},
-		resource.TestStep{
-			PreConfig: func() { must(c.ExternalDeregister(t.Context(), api.ExternalDeregisterRequest{Node: "rds"})) },
-			Config:    nulls, ConfigPlanChecks: planned(plancheck.ResourceActionCreate, address), Check: has(registered),
-		},
-		resource.TestStep{Config: config("renamed", "rds", "service_tags = []"), Check: has("db.invalid 0 100 [] map[]")},
+	const (
+		db         = `"node": "rds", "name": "db", "address": "db.invalid", `
+		full       = db + `"port": 5432, "weight": 2, "service_tags": ["v16"], "meta": {"env": "prod"}`
+		withNulls  = db + `"port": 5432, "weight": 2, "service_tags": [null, "v16"], "meta": {"env": "prod", "nothing": null}`
+		registered = "db.invalid 5432 200 [v16] map[env:prod]"
 	)
-	if err := has("")(nil); err != nil {
-		t.Error("after destroy:", err)
-	}
-}
+	c.applyFails(`"node": "external-1", "name": "db", "address": "db.invalid"`, "is a member")
 
-const readsExternal = `
-data "gossip_service" "db" {
-  name       = "db"
-  depends_on = [gossip_external_service.db]
+	c.applies(toCreate, full)
+	wantInstance(registered)
+	c.imports("rds/db")
+	c.configure().reads("gossip_service", `"name": "db"`, attributes{"endpoints.0": "db.invalid:5432"})
+	c.configure().reads("gossip_members", "", attributes{"members.#": "1"})
+
+	changed := api.ExternalRegisterRequest{Node: "rds", Definition: []byte(`{"name": "db", "address": "::1"}`)}
+	_, err := other.ExternalRegister(t.Context(), changed)
+	succeeds(t, err)
+	c.applies(toUpdate, full)
+	wantInstance(registered)
+
+	succeeds(t, other.ExternalDeregister(t.Context(), api.ExternalDeregisterRequest{Node: "rds"}))
+	c.applies(toCreate, withNulls)
+	wantInstance(registered)
+
+	c.applies(toUpdate, db+`"service_tags": []`)
+	wantInstance("db.invalid 0 100 [] map[]")
+	c.destroys()
+	wantInstance("")
 }
-data "gossip_members" "all" {
-  depends_on = [gossip_external_service.db]
-}
-`

@@ -3,7 +3,6 @@ package provider
 import (
 	"encoding/base64"
 	"fmt"
-	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"reflect"
@@ -17,10 +16,6 @@ import (
 	"github.com/gossip/gossip/agent/invitation"
 	"github.com/gossip/gossip/terraform-provider/internal/keyid"
 )
-
-func newCore(t *testing.T, kind, address string) *core {
-	return &core{t: t, kind: kind, address: address, rand: rand.New(rand.NewPCG(1, 2)), state: map[string]object{}}
-}
 
 // succeeds applies a configuration with one resource.
 func (c *core) succeeds(b block) {

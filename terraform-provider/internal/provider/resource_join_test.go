@@ -1,195 +1,133 @@
 package provider
 
 import (
-	"fmt"
 	"testing"
-
-	"github.com/hashicorp/terraform-plugin-testing/helper/resource"
-	"github.com/hashicorp/terraform-plugin-testing/plancheck"
-	"github.com/hashicorp/terraform-plugin-testing/terraform"
 
 	"github.com/gossip/gossip/agent/api"
 )
 
-const joined = "gossip_join.n1"
+const onePeer = `"peers": ["10.0.0.2:7946"]`
 
-func errorf(format string, args ...any) error { return fmt.Errorf(format, args...) }
-
-func join(arguments string) string {
-	return "resource \"gossip_join\" \"n1\" {\n" + arguments + "\n}\n"
+// newJoinCore returns an agent, and a core that joins it.
+func newJoinCore(t *testing.T) (*fakeAgent, *core) {
+	agent := newFakeAgent(t, "n1", "")
+	return agent, newCore(t, "gossip_join", agent.Addr())
 }
 
-// asked checks the number of peers in all join requests.
-func asked(agent *fakeAgent, times int) resource.TestCheckFunc {
-	return func(*terraform.State) error {
-		if joins := agent.Requests().Joins; len(joins) != times {
-			return errorf("the agent was asked %d times to join, want %d: %+v", len(joins), times, joins)
-		}
-		return nil
+// wantJoins expects the number of join requests so far. Each has one peer.
+func wantJoins(t *testing.T, agent *fakeAgent, want int) {
+	t.Helper()
+	if joins := agent.Requests().Joins; len(joins) != want {
+		t.Fatalf("the joins are %+v, want %d", joins, want)
 	}
 }
 
-func TestAccJoin(t *testing.T) {
+// The agent joins each peer apart from itself. By default, it stays a member after a destruction.
+func TestJoin(t *testing.T) {
 	t.Parallel()
-	agent := newFakeAgent(t, "n1", "")
-	const peers = `peers = ["10.0.0.2:7946", "10.0.0.3", "127.0.0.1:7946"]` // the last is the agent itself
-	config := provided(agent, join(peers+"\n wait = { min = 3, stable_for = \"20ms\", poll = \"10ms\" }"))
-	apply(t,
-		resource.TestStep{
-			Config: config,
-			Check: resource.ComposeAggregateTestCheckFunc(
-				asked(agent, 2),
-				resource.TestCheckResourceAttr(joined, "node", "n1"),
-				resource.TestCheckResourceAttr(joined, "contacted", "2"),
-				resource.TestCheckResourceAttr(joined, "joined", "true"),
-				resource.TestCheckResourceAttr(joined, "min_contacted", "1"),
-				resource.TestCheckResourceAttr(joined, "replay_events", "false"),
-				resource.TestCheckResourceAttr(joined, "on_destroy", "none"),
-			),
-		},
-		resource.TestStep{Config: config, ConfigPlanChecks: planned(plancheck.ResourceActionNoop, joined), Check: asked(agent, 2)},
-	)
-	if agent.Requests().Left {
-		t.Error("destroying made the agent leave, though on_destroy is none")
+	agent, c := newJoinCore(t)
+	c.applies(toCreate, `"peers": ["10.0.0.2:7946", "10.0.0.3", "127.0.0.1:7946"],
+		"wait": {"min": 3, "stable_for": "20ms", "poll": "10ms"}`)
+	c.has(attributes{
+		"node": "n1", "contacted": "2", "joined": "true", "min_contacted": "1", "replay_events": "false", "on_destroy": "none",
+	})
+	wantJoins(t, agent, 2)
+
+	c.destroys()
+	if requests := agent.Requests(); requests.Left || requests.Joins[0].Replay {
+		t.Errorf("the requests are %+v, want neither a leave nor a replay", requests)
 	}
 }
 
-func TestAccJoinDeadPeers(t *testing.T) {
+func TestJoinDeadPeers(t *testing.T) {
 	t.Parallel()
-	agent := newFakeAgent(t, "n1", "")
+	agent, c := newJoinCore(t)
 	agent.Kill("10.0.0.2:7946", "10.0.0.4:7946")
-	apply(t,
-		resource.TestStep{
-			Config:      provided(agent, join(`peers = ["10.0.0.2:7946", "10.0.0.4:7946"]`)),
-			ExpectError: saying("- 10.0.0.4:7946: Failed to join 10.0.0.4:7946: connection refused"),
-		},
-		resource.TestStep{
-			Config:      provided(agent, join("peers = [\"10.0.0.2:7946\", \"10.0.0.3:7946\"]\n min_contacted = 2")),
-			ExpectError: saying("The agent reached 1 of 2 peers, but min_contacted is 2"),
-		},
-		resource.TestStep{
-			Config:      provided(agent, join(`peers = ["127.0.0.1:7946"]`)),
-			ExpectError: saying("127.0.0.1:7946: is the agent itself"),
-		},
-		resource.TestStep{
-			Config: provided(agent, join(`peers = ["10.0.0.2:7946", "10.0.0.3:7946"]`)),
-			Check:  resource.TestCheckResourceAttr(joined, "contacted", "1"),
-		},
-	)
+	const oneAlive = `"peers": ["10.0.0.2:7946", "10.0.0.3:7946"]`
+	c.applyFails(`"peers": ["10.0.0.2:7946", "10.0.0.4:7946"]`, "- 10.0.0.4:7946: Failed to join 10.0.0.4:7946: connection refused")
+	c.applyFails(oneAlive+`, "min_contacted": 2`, "The agent reached 1 of 2 peers, but min_contacted is 2")
+	c.applyFails(`"peers": ["127.0.0.1:7946"]`, "127.0.0.1:7946: is the agent itself")
+
+	c.applies(toCreate, oneAlive)
+	c.has(attributes{"contacted": "1"})
 }
 
 // wait has its own timeout, which is much shorter than that of the operation.
-func TestAccJoinWaitNotMet(t *testing.T) {
+func TestJoinWaitNotMet(t *testing.T) {
 	t.Parallel()
-	agent := newFakeAgent(t, "n1", "")
-	apply(t, resource.TestStep{
-		Config:      provided(agent, join("peers = [\"10.0.0.2:7946\"]\n wait = { min = 3, poll = \"10ms\", timeout = \"100ms\" }\n timeouts = { create = \"1h\" }")),
-		ExpectError: saying("2 of 3 members after"),
-	})
+	_, c := newJoinCore(t)
+	c.applyFails(onePeer+`, "wait": {"min": 3, "poll": "10ms", "timeout": "100ms"}, "timeouts": {"create": "1h"}`, "2 of 3 members after")
 }
 
-// After a restart, the agent is alone. The plan shows this, and the apply joins it again without
-// replacing the resource.
-func TestAccJoinRepairsDrift(t *testing.T) {
+// After a restart, the agent is alone. The next apply joins it again, and keeps the resource.
+func TestJoinRepairsDrift(t *testing.T) {
 	t.Parallel()
-	agent := newFakeAgent(t, "n1", "")
-	config := provided(agent, join(`peers = ["10.0.0.2:7946"]`))
-	apply(t,
-		resource.TestStep{Config: config, Check: asked(agent, 1)},
-		resource.TestStep{
-			PreConfig: func() {
-				agent.Stop()
-				agent.Restart(t)
-			},
-			Config:           config,
-			ConfigPlanChecks: planned(plancheck.ResourceActionUpdate, joined),
-			Check:            resource.ComposeAggregateTestCheckFunc(asked(agent, 2), resource.TestCheckResourceAttr(joined, "joined", "true")),
-		},
-		resource.TestStep{Config: config, ConfigPlanChecks: planned(plancheck.ResourceActionNoop, joined)},
-	)
+	agent, c := newJoinCore(t)
+	c.applies(toCreate, onePeer)
+	agent.Stop()
+	agent.Restart(t)
+	c.applies(toUpdate, onePeer)
+	c.has(attributes{"joined": "true"})
+	wantJoins(t, agent, 2)
 }
 
-func TestAccJoinUpdatesInPlace(t *testing.T) {
+// New triggers or peers cause a join, and on_destroy does not.
+func TestJoinUpdatesInPlace(t *testing.T) {
 	t.Parallel()
-	agent := newFakeAgent(t, "n1", "")
-	updated := planned(plancheck.ResourceActionUpdate, joined)
-	apply(t,
-		resource.TestStep{Config: provided(agent, join(`peers = ["10.0.0.2:7946"]`)), Check: asked(agent, 1)},
-		resource.TestStep{
-			Config:           provided(agent, join("peers = [\"10.0.0.2:7946\"]\n triggers = { boot = \"2\" }")),
-			ConfigPlanChecks: updated,
-			Check:            asked(agent, 2),
-		},
-		resource.TestStep{
-			Config:           provided(agent, join(`peers = ["10.0.0.2:7946", "10.0.0.3:7946"]`)),
-			ConfigPlanChecks: updated,
-			Check:            resource.ComposeAggregateTestCheckFunc(asked(agent, 4), resource.TestCheckResourceAttr(joined, "contacted", "2")),
-		},
-		resource.TestStep{ // nothing that needs another join
-			Config:           provided(agent, join("peers = [\"10.0.0.2:7946\", \"10.0.0.3:7946\"]\n on_destroy = \"leave\"")),
-			ConfigPlanChecks: updated,
-			Check:            asked(agent, 4),
-		},
-	)
+	agent, c := newJoinCore(t)
+	c.applies(toCreate, onePeer)
+	c.applies(toUpdate, onePeer+`, "triggers": {"boot": "2"}`)
+	wantJoins(t, agent, 2)
+
+	const twoPeers = `"peers": ["10.0.0.2:7946", "10.0.0.3:7946"]`
+	c.applies(toUpdate, twoPeers)
+	c.has(attributes{"contacted": "2"})
+	c.applies(toUpdate, twoPeers+`, "on_destroy": "leave"`)
+	wantJoins(t, agent, 4)
+
+	c.destroys()
 	if !agent.Requests().Left {
-		t.Error("destroying did not make the agent leave, though on_destroy is leave")
+		t.Error("the agent has not left, although on_destroy is leave")
 	}
 }
 
-func TestAccJoinReplaysEvents(t *testing.T) {
+func TestJoinReplaysEvents(t *testing.T) {
 	t.Parallel()
-	agent := newFakeAgent(t, "n1", "")
-	apply(t, resource.TestStep{Config: provided(agent, join("peers = [\"10.0.0.2:7946\"]\n replay_events = true"))})
+	agent, c := newJoinCore(t)
+	c.applies(toCreate, onePeer+`, "replay_events": true`)
 	if joins := agent.Requests().Joins; len(joins) != 1 || !joins[0].Replay {
-		t.Errorf("the agent was asked %+v, want one join with replay", joins)
+		t.Errorf("the joins are %+v, want one with replay", joins)
 	}
 }
 
-func TestAccJoinWithAgentDown(t *testing.T) {
+func TestJoinWithAgentDown(t *testing.T) {
 	t.Parallel()
-	agent := newFakeAgent(t, "n1", "")
-	config := provided(agent, join(`peers = ["10.0.0.2:7946"]`))
-	apply(t,
-		resource.TestStep{Config: config},
-		resource.TestStep{PreConfig: agent.Stop, Config: config, PlanOnly: true}, // a warning, and no change
-		resource.TestStep{Config: config, Destroy: true},
-	)
+	agent, c := newJoinCore(t)
+	c.applies(toCreate, onePeer)
+	agent.Stop()
+	c.plans(noChange, onePeer)
+	c.destroys()
 }
 
-func TestAccJoinRefusal(t *testing.T) {
+func TestJoinWithoutToken(t *testing.T) {
 	t.Parallel()
 	agent := newFakeAgent(t, "n1", "secret")
-	apply(t, resource.TestStep{
-		Config:      provided(agent, join(`peers = ["10.0.0.2:7946"]`)),
-		ExpectError: saying("Set `token` in the provider block"),
-	})
+	newCore(t, "gossip_join", agent.Addr()).applyFails(onePeer, adviceToken)
 	if n := agent.Calls(api.CommandJoin); n != 0 {
-		t.Errorf("the agent took %d joins without a token", n)
+		t.Errorf("got %d joins without a token", n)
 	}
 }
 
-func TestAccJoinRefusesArguments(t *testing.T) {
+func TestJoinRefusesArguments(t *testing.T) {
 	t.Parallel()
-	agent := newFakeAgent(t, "n1", "")
-	tests := map[string]struct{ arguments, want string }{
-		"no peers":      {`peers = []`, "at least 1"},
-		"scheme":        {`peers = ["tcp://10.0.0.2:7946"]`, "write host or host:port"},
-		"port":          {`peers = ["10.0.0.2:gossip"]`, "is not a number from 1 to 65535"},
-		"min_contacted": {"peers = [\"10.0.0.2\"]\n min_contacted = 0", "at least 1"},
-		"on_destroy":    {"peers = [\"10.0.0.2\"]\n on_destroy = \"stay\"", "value must be one of"},
+	_, c := newJoinCore(t)
+	for arguments, want := range map[string]string{
+		`"peers": []`:                      "at least 1",
+		`"peers": ["tcp://10.0.0.2:7946"]`: "write host or host:port",
+		`"peers": ["10.0.0.2:gossip"]`:     "is not a number from 1 to 65535",
+		onePeer + `, "min_contacted": 0`:   "at least 1",
+		onePeer + `, "on_destroy": "stay"`: "value must be one of",
+	} {
+		c.planFails(arguments, want)
 	}
-	for name, tt := range tests {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			apply(t, resource.TestStep{Config: provided(agent, join(tt.arguments)), PlanOnly: true, ExpectError: saying(tt.want)})
-		})
-	}
-	t.Run("peers from elsewhere", func(t *testing.T) { // not known while planning
-		t.Parallel()
-		apply(t, resource.TestStep{
-			Config: provided(agent, "resource \"terraform_data\" \"p\" {\n  input = \"10.0.0.2:7946\"\n}\n"+
-				join(`peers = [terraform_data.p.output]`)),
-			Check: resource.TestCheckResourceAttr(joined, "joined", "true"),
-		})
-	})
 }

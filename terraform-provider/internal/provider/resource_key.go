@@ -24,7 +24,7 @@ import (
 	"github.com/gossip/gossip/terraform-provider/internal/validate"
 )
 
-// This file has gossip_key. tags_keys_test.go tests the rotation.
+// This file has gossip_key. resource_key_test.go and endtoend_rotation_test.go test the rotation.
 
 const defaultKeyTimeout = time.Minute
 

@@ -5,44 +5,60 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"regexp"
+	"strconv"
+	"strings"
 	"testing"
-
-	"github.com/hashicorp/terraform-plugin-testing/helper/resource"
 
 	"github.com/gossip/gossip/agent"
 	"github.com/gossip/gossip/agent/agenttest"
 )
 
-// TestAccScope: what the token may not read is an error. An empty result would destroy what depends on it.
-func TestAccScope(t *testing.T) {
+// What the token may not read is an error. An empty result would destroy what depends on it.
+func TestScope(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "tokens")
-	if err := os.WriteFile(path, fmt.Appendf(nil, "team?level=write&key=app/a&service=web none %x\n", sha256.Sum256([]byte("secret"))), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	token := fmt.Appendf(nil, "team?level=write&key=app/a&service=web none %x\n", sha256.Sum256([]byte("secret")))
+	succeeds(t, os.WriteFile(path, token, 0o600))
 	a := agenttest.Start(t, "scope-1", func(cfg *agent.Config) {
 		cfg.TokensFile, cfg.Tags = path, map[string]string{"role": "db", "svc:web": "80"}
 	})
-	config := func(token, blocks string) string {
-		return fmt.Sprintf("provider \"gossip\" {\n  address = %q\n  %s\n}\n%s\n", a.RPCAddr(), token, blocks)
+	wantRefusal := func(errs, name string) {
+		t.Helper()
+		if _, after, _ := strings.Cut(errs, "must be allowed"); !strings.Contains(after, strconv.Quote(name)) {
+			t.Errorf("the errors are %q, want a refusal of %q", errs, name)
+		}
 	}
-	const (
-		scoped   = `token = "secret"`
-		external = "resource \"gossip_external_service\" \"x\" {\n  node = \"rds\"\n  name = \"db\"\n  address = \"db.invalid\"\n}"
-		allowed  = "data \"gossip_service\" \"x\" { name = \"web\" }\nresource \"gossip_entry\" \"x\" {\n  key = \"app/a\"\n  value = \"1\"\n}"
-	)
-	refused := func(blocks, names string) resource.TestStep {
-		return resource.TestStep{Config: config(scoped, blocks), PlanOnly: true, ExpectError: regexp.MustCompile(`(?s)must\s+be\s+allowed.*` + names)}
+
+	entry := newCore(t, "gossip_entry", a.RPCAddr())
+	entry.settings = `"token": "secret"`
+	entry.applies(toCreate, `"key": "app/a", "value": "1"`)
+	entry.destroys()
+
+	s := entry.configure()
+	s.reads("gossip_service", `"name": "web"`, attributes{"total": "1"})
+	for _, tc := range []struct{ source, arguments, refused string }{
+		{"gossip_service", `"name": "db"`, "db"},
+		{"gossip_services", ``, "*"},
+		{"gossip_members", `"tags": {"role": "db"}`, "db"},
+		{"gossip_entries", `"prefix": "app/a"`, "app/a"},
+	} {
+		values, errs := s.tryRead(tc.source, tc.arguments)
+		if values != nil {
+			t.Errorf("%s has returned %v", tc.source, values)
+		}
+		wantRefusal(errs, tc.refused)
 	}
-	apply(t,
-		refused(`data "gossip_service" "x" { name = "db" }`, `"db"`),
-		refused(`data "gossip_services" "x" {}`, `"\*"`),
-		refused(`data "gossip_members" "x" { tags = { role = "db" } }`, `"db"`),
-		refused(`data "gossip_entries" "x" { prefix = "app/a" }`, `"app/a"`),
-		resource.TestStep{Config: config(scoped, allowed), Check: resource.TestCheckResourceAttr("data.gossip_service.x", "total", "1")},
-		resource.TestStep{Config: config("", external)},
-		refused(external, `"db"`),
-		resource.TestStep{Config: config("", "")},
-	)
+
+	// A gate would select too few members.
+	event := newCore(t, "gossip_event", a.RPCAddr())
+	event.settings = entry.settings
+	wantRefusal(event.applyPlan(event.plans(toCreate, deployWith(`"gate": {"service": "db"}`))), "db")
+
+	// A resource that the token cannot see does not count as deleted.
+	const db = `"node": "rds", "name": "db", "address": "db.invalid"`
+	external := newCore(t, "gossip_external_service", a.RPCAddr())
+	external.applies(toCreate, db)
+	external.settings = entry.settings
+	_, errs := external.tryPlan(db)
+	wantRefusal(errs, "db")
 }

@@ -77,7 +77,7 @@ func (c *core) destroyUnread(s served, name string, errs *strings.Builder) {
 func TestRenameWithLateDeletion(t *testing.T) {
 	t.Parallel()
 	a := agenttest.Start(t, "kv-1", nil)
-	c, exists := newCore(t, "gossip_entry", a.RPCAddr()), hasEntry(t, agenttest.Dial(t, a), "k", "v")
+	c, other := newCore(t, "gossip_entry", a.RPCAddr()), agenttest.Dial(t, a)
 	b := block{arguments: map[string]tftypes.Value{"key": text("k"), "value": text("v")}}
 	c.succeeds(b)
 	create, destroy := step{name: "new", block: b, create: true}, step{name: "this", destroy: true, old: c.state["this"]}
@@ -87,7 +87,7 @@ func TestRenameWithLateDeletion(t *testing.T) {
 		for _, next := range steps {
 			c.act(s, next, new(sync.Mutex), &errs, func() {})
 		}
-		if err := exists(nil); err != nil || len(c.state) != 1 {
+		if err := checkEntry(t, other, "k", "v"); err != nil || len(c.state) != 1 {
 			t.Fatal(err, c.state, &errs)
 		}
 		return errs.String()

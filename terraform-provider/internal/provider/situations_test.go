@@ -68,12 +68,20 @@ func (s served) read(name, arguments string) map[string]tftypes.Value {
 // tryRead is read with the diagnostics. After an error, the attributes are nil.
 func (s served) tryRead(name, arguments string) (_ map[string]tftypes.Value, complaint string) {
 	s.t.Helper()
-	config := &tfprotov6.DynamicValue{JSON: []byte("{" + arguments + "}")}
+	config := jsonConfig(arguments)
+	checked, err := s.server.ValidateDataResourceConfig(s.t.Context(), &tfprotov6.ValidateDataResourceConfigRequest{TypeName: name, Config: config})
+	if err != nil {
+		s.t.Fatalf("validate %s: %v", name, err)
+	}
+	if hasError(checked.Diagnostics) {
+		return nil, said(checked.Diagnostics)
+	}
+
 	resp, err := s.server.ReadDataSource(s.t.Context(), &tfprotov6.ReadDataSourceRequest{TypeName: name, Config: config})
 	if err != nil {
 		s.t.Fatalf("read %s: %v", name, err)
 	}
-	if slices.ContainsFunc(resp.Diagnostics, func(d *tfprotov6.Diagnostic) bool { return d.Severity == tfprotov6.DiagnosticSeverityError }) {
+	if hasError(resp.Diagnostics) {
 		return nil, said(resp.Diagnostics)
 	}
 	state, err := resp.State.Unmarshal(s.schemas.DataSourceSchemas[name].ValueType())

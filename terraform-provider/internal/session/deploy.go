@@ -14,7 +14,7 @@ import (
 )
 
 // This file waits for the agent and for min_hosts, and then deploys. Its test is TestDeployLife in
-// ../provider/endtoend_deploy_test.go.
+// ../provider/resource_deploy_test.go.
 
 // DeployStatus returns the release of a service, and what its hosts run.
 func (a *Agent) DeployStatus(ctx context.Context, service string) (status api.DeployStatus, err error) {

@@ -1,13 +1,16 @@
+//go:build long
+
 package provider
 
 import (
-	"errors"
+	"encoding/base64"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"testing"
 
+	"github.com/hashicorp/terraform-plugin-go/tfprotov6"
+	"github.com/hashicorp/terraform-plugin-testing/echoprovider"
 	"github.com/hashicorp/terraform-plugin-testing/helper/resource"
 	"github.com/hashicorp/terraform-plugin-testing/plancheck"
 	"github.com/hashicorp/terraform-plugin-testing/terraform"
@@ -16,135 +19,8 @@ import (
 	"github.com/gossip/gossip/terraform-provider/internal/keyid"
 )
 
-func tagsBlock(arguments string) string {
-	return "resource \"gossip_tags\" \"t\" {\n" + arguments + "\n}\n"
-}
-
-// tagged checks the tags of the agent, such as "a=1 b=2".
-func tagged(agent *fakeAgent, want string) resource.TestCheckFunc {
-	return func(*terraform.State) error {
-		wanted := map[string]string{}
-		for pair := range strings.FieldsSeq(want) {
-			key, value, _ := strings.Cut(pair, "=")
-			wanted[key] = value
-		}
-		if got := agent.Tags(); !maps.Equal(got, wanted) {
-			return errorf("the tags are %v, want %v", got, wanted)
-		}
-		return nil
-	}
-}
-
-func TestAccTags(t *testing.T) {
-	t.Parallel()
-	agent := newFakeAgent(t, "n1", "")
-	agent.SetTags(map[string]string{"dc": "east"})
-	const address = "gossip_tags.t"
-	apply(t,
-		resource.TestStep{ // a tag of the agent's configuration
-			Config:      provided(agent, tagsBlock(`tags = { dc = "west" }`)),
-			ExpectError: sayingAnyCase("these tags already exist with another value: dc=east"),
-		},
-		resource.TestStep{
-			Config: provided(agent, tagsBlock(`tags = { role = "web", zone = "a" }`)),
-			Check: resource.ComposeAggregateTestCheckFunc(
-				tagged(agent, "dc=east role=web zone=a"),
-				resource.TestCheckResourceAttr(address, "node", "n1"),
-			),
-		},
-		resource.TestStep{Config: provided(agent, tagsBlock(`tags = { role = "web", zone = "a" }`)), PlanOnly: true},
-		resource.TestStep{ // drift is repaired in place
-			PreConfig:        func() { agent.SetTags(map[string]string{"dc": "east", "role": "db", "new": "x"}) },
-			Config:           provided(agent, tagsBlock(`tags = { role = "web", zone = "a" }`)),
-			ConfigPlanChecks: planned(plancheck.ResourceActionUpdate, address),
-			Check:            tagged(agent, "dc=east role=web zone=a new=x"),
-		},
-		resource.TestStep{ // a key that is not owned any more is deleted
-			Config:           provided(agent, tagsBlock(`tags = { role = "db" }`)),
-			ConfigPlanChecks: planned(plancheck.ResourceActionUpdate, address),
-			Check:            tagged(agent, "dc=east role=db new=x"),
-		},
-		resource.TestStep{
-			Config: provided(agent, tagsBlock("tags = { role = \"db\", dc = \"west\" }\n overwrite = true")),
-			Check:  tagged(agent, "dc=west role=db new=x"),
-		},
-		resource.TestStep{
-			Config: provided(agent, tagsBlock("tags = { role = \"db\", dc = \"west\" }\n overwrite = true")), ResourceName: address, ImportState: true,
-			ImportStateId: "n1:role,dc", ImportStateVerify: true, ImportStateVerifyIdentifierAttribute: "node", ImportStateVerifyIgnore: []string{"overwrite"},
-		},
-		resource.TestStep{
-			Config: provided(agent, tagsBlock("tags = { role = \"db\", dc = \"west\" }\n overwrite = true")), ResourceName: address, ImportState: true,
-			ImportStateId: "other", ExpectError: sayingAnyCase("the agent at this address is n1, not other"),
-		},
-	)
-	if err := tagged(agent, "dc=east new=x")(nil); err != nil {
-		t.Errorf("after destroying: %v", err)
-	}
-}
-
-func TestAccTagsRefused(t *testing.T) {
-	t.Parallel()
-	agent := newFakeAgent(t, "n1", "")
-	agent.SetTags(map[string]string{"big": strings.Repeat("x", 400)})
-	tests := map[string]struct{ arguments, want string }{
-		"wrong node":    {"tags = { a = \"1\" }\n node = \"n2\"", "the agent at this address is n1, not n2"},
-		"none":          {`tags = {}`, "at least 1"},
-		"equals sign":   {`tags = { "a=b" = "1" }`, "separates key and value"},
-		"too large":     {`tags = { a = "` + strings.Repeat("y", 600) + `" }`, "but the limit for all tags of a node is 512"},
-		"with the rest": {`tags = { a = "` + strings.Repeat("y", 200) + `" }`, "Encoded length of tags exceeds limit of 512 bytes"},
-	}
-	for name, tt := range tests {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			apply(t, resource.TestStep{Config: provided(agent, tagsBlock(tt.arguments)), ExpectError: sayingAnyCase(tt.want)})
-		})
-	}
-}
-
-const (
-	oldKey    = "MDEyMzQ1Njc4OTAxMjM0NQ=="
-	firstKey  = "AAECAwQFBgcICQoLDA0ODw=="
-	secondKey = "EBESExQVFhcYGRobHB0eHw=="
-)
-
-func fingerprint(t *testing.T, key string) string {
-	t.Helper()
-	id, err := keyid.Of(key)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return id
-}
-
-// ring checks the keys of the nodes, and the primary key.
 func ring(agent *fakeAgent, primary string, keys ...string) resource.TestCheckFunc {
-	return func(*terraform.State) error {
-		have, now := agent.Keys()
-		if now != primary {
-			return errorf("the primary key is %s, want %s", now, primary)
-		}
-		if len(have) != len(keys) {
-			return errorf("the keys are %v, want %v", have, keys)
-		}
-		for _, key := range keys {
-			if have[key] == 0 {
-				return errorf("the keys are %v, want %v", have, keys)
-			}
-		}
-		return nil
-	}
-}
-
-// notKept checks that the state contains none of the texts.
-func notKept(texts ...string) resource.TestCheckFunc {
-	return func(s *terraform.State) error {
-		for _, text := range texts {
-			if strings.Contains(s.String(), text) {
-				return errors.New("the state holds a key")
-			}
-		}
-		return nil
-	}
+	return verify(func() error { return checkKeys(agent, primary, keys...) })
 }
 
 func keyBlock(key, version, lifecycle string) string {
@@ -270,49 +146,6 @@ func TestAccKeyWithoutCreateBeforeDestroy(t *testing.T) {
 	)
 }
 
-func TestAccKeyPartialInstall(t *testing.T) {
-	t.Parallel()
-	agent := newFakeAgent(t, "n1", "")
-	agent.SetKeys(3, oldKey, map[string]int{oldKey: 3})
-	agent.RefuseKeys(map[string]string{"n3": "disk full"})
-	block := func(arguments string) string {
-		return provided(agent, "resource \"gossip_key\" \"k\" {\n  key_wo = \""+firstKey+"\"\n  key_wo_version = 1\n"+arguments+"\n}\n")
-	}
-	apply(t,
-		resource.TestStep{Config: block(""), ExpectError: saying("- n3: disk full")},
-		resource.TestStep{
-			Config: block("require_all = false"),
-			Check:  resource.TestCheckResourceAttr("gossip_key.k", "complete", "false"),
-		},
-		resource.TestStep{Config: block("require_all = false"), PlanOnly: true},
-		resource.TestStep{
-			PreConfig: func() { agent.RefuseKeys(nil) },
-			Config:    block(""),
-			Check:     resource.TestCheckResourceAttr("gossip_key.k", "complete", "true"),
-		},
-	)
-}
-
-func TestAccKeyRefused(t *testing.T) {
-	t.Parallel()
-	agent := newFakeAgent(t, "n1", "")
-	tests := map[string]struct{ config, want string }{
-		"off":        {`resource "gossip_key" "k" { generate = true }`, "gossip is not encrypted"},
-		"no key":     {`resource "gossip_key" "k" {}`, "Set either key_wo or generate"},
-		"not base64": {"resource \"gossip_key\" \"k\" {\n key_wo = \"%%%\"\n key_wo_version = 1\n}", "not standard base64"},
-		"too short":  {"resource \"gossip_key\" \"k\" {\n key_wo = \"AAEC\"\n key_wo_version = 1\n}", "it has 3 bytes"},
-		"no version": {`resource "gossip_key" "k" { key_wo = "` + firstKey + `" }`, "key_wo_version"},
-		"no id":      {`resource "gossip_primary_key" "p" { key_id = "abc" }`, "not a fingerprint of a gossip key"},
-		"ring off":   {`data "gossip_keyring" "r" {}`, "gossip is not encrypted"},
-	}
-	for name, tt := range tests {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			apply(t, resource.TestStep{Config: provided(agent, tt.config), ExpectError: sayingAnyCase(tt.want)})
-		})
-	}
-}
-
 // An ephemeral key is neither in the state nor in the plan. The identity stays the same if another
 // client deletes the key.
 func TestAccKeyEphemeral(t *testing.T) {
@@ -357,4 +190,50 @@ data "gossip_keyring" "r" {
 			ConfigPlanChecks: planned(plancheck.ResourceActionCreate, "gossip_key.k"),
 		},
 	)
+}
+
+// The ephemeral key has the requested length and a fingerprint. It is different each time, and
+// needs no agent.
+func TestAccEphemeralKey(t *testing.T) {
+	t.Parallel()
+	seen := map[string]bool{}
+	step := func(name, arguments string, length int) resource.TestStep {
+		return resource.TestStep{ // the echo is of another name in each, as it holds on to what it has
+			Config: fmt.Sprintf(`
+provider "gossip" {
+  address = "127.0.0.1:1"
+}
+ephemeral "gossip_key" "new" {
+  %s
+}
+provider "echo" {
+  data = ephemeral.gossip_key.new
+}
+resource "echo" %q {}
+`, arguments, name),
+			Check: func(s *terraform.State) error {
+				for _, r := range s.RootModule().Resources {
+					key, id := r.Primary.Attributes["data.key"], r.Primary.Attributes["data.key_id"]
+					if want, err := keyid.Of(key); err != nil || id != want {
+						return errorf("the fingerprint is %q, want %q, %v", id, want, err)
+					}
+					if raw, err := base64.StdEncoding.DecodeString(key); err != nil || len(raw) != length {
+						return errorf("the key has %d bytes, %v, want %d", len(raw), err, length)
+					}
+					if seen[key] {
+						return errorf("the key was made before")
+					}
+					seen[key] = true
+				}
+				return nil
+			},
+		}
+	}
+	runCase(t, resource.TestCase{
+		ProtoV6ProviderFactories: map[string]func() (tfprotov6.ProviderServer, error){
+			"gossip": factories["gossip"], "echo": echoprovider.NewProviderServer(),
+		},
+		TerraformVersionChecks: []tfversion.TerraformVersionCheck{tfversion.SkipBelow(tfversion.Version1_10_0)},
+		Steps:                  []resource.TestStep{step("default", "", 32), step("short", "length = 16", 16), step("middle", "length = 24", 24), step("long", "length = 32", 32)},
+	})
 }
