@@ -51,7 +51,9 @@ func TestSmokeAndUnits(t *testing.T) {
 		setUp("").ok(t, `"changed": false`)
 		h.handle(reader, "v1").ok(t)
 		h.requireInstalls("v1 v2 v1")
-		h.await("deploy shop -format=json", `"name": "jobs.service"`, `"name": "shop.service"`)
+
+		// The saved time of the install counts only if the saved units are those of the options.
+		h.await("deploy shop -format=json", `"code": "not-restarted"`, `"part": "jobs.service"`, `"part": "shop.service"`)
 	})
 }
 
