@@ -60,6 +60,11 @@ func validateExamples(t *testing.T, configs map[string]string) {
 			w.Write(t, filepath.Join(name, "versions.tf"), source)
 		}
 
+		// Terraform validates a provider block only if something uses it.
+		if strings.Contains(config, `provider "gossip"`) {
+			w.Write(t, filepath.Join(name, "use.tf"), "data \"gossip_agent\" \"uses_provider\" {}\n")
+		}
+
 		// A module needs a value for each variable without a default. An unknown one fits each type.
 		var arguments string
 		for _, m := range variable.FindAllStringSubmatch(config, -1) {
