@@ -43,34 +43,43 @@ quick: ## Run the short tests of the packages that have changed, without real pr
 	@.ci/test quick
 
 .PHONY: test
-test: build ## Run the fast tests of all packages, and the main job with real dig, HAProxy and Terraform
+test: build ## Run the fast tests, and the main job with real dig, HAProxy and Terraform
 	@.ci/deps demo
 	@.ci/test fast
 
 .PHONY: test-hosts
-test-hosts: build deps ## Run all journeys, and check that they execute the manual (root, 70 to 90 minutes)
+test-hosts: build deps ## Run the journeys, and check that they execute the manual (root)
 	@.ci/test hosts
 
 .PHONY: test-faults
-test-faults: build deps ## Run the drills, all seeds, and all tests with the race detector (root, 80 to 95 minutes)
+test-faults: build deps ## Run the drills, the model, load, large simulations and the race detector (root)
 	@.ci/test faults
 
 .PHONY: test-outside
-test-outside: build ## Test all releases, Consul's clients, browser, Wine, go install, platforms, fuzzing, advisories (root, about 75 minutes)
+test-outside: build ## Test the oldest release, Terraform, Serf, Consul's clients, browser, Wine, ARM, fuzzing, advisories (root)
 	@.ci/deps outside
 	@.ci/test outside
 
+.PHONY: test-release-faults
+test-release-faults: build deps ## Before a release: the journeys, drills and race tests that the long runs omit (root)
+	@.ci/test release-faults
+
+.PHONY: test-release-outside
+test-release-outside: build ## Before a release: all releases and platforms, and the rest of Wine and fuzzing (root)
+	@.ci/deps outside
+	@.ci/test release-outside
+
 .PHONY: test-all
-test-all: ## Run .ci/run and the three long runs, as a release requires
+test-all: ## Run .ci/run, the three long runs, and the two runs before a release
 	@.ci/run
-	@CI=true $(MAKE) -j1 -k test-hosts test-faults test-outside
+	@CI=true $(MAKE) -j1 -k test-hosts test-faults test-outside test-release-faults test-release-outside
 
 .PHONY: advisories
 advisories: ## Look for known vulnerabilities in the dependencies, and in the Go of releases
 	@GOVERSION=$(RELEASE_GO) .ci/advisories
 
 .PHONY: check
-check: ## Check the code without tests: gofmt, linters, types, pins, go mod tidy, builds for Windows and macOS
+check: ## Check the code without tests: gofmt, linters, types, pins, go mod tidy, types for Windows and macOS
 	@.ci/deps check
 	@.ci/check
 
@@ -131,4 +140,4 @@ clean: ## Remove bin/
 
 .PHONY: help
 help: ## List these targets
-	@awk -F ':.*## ' '/^[a-z-]+:.*## /{printf "  make %-12s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
+	@awk -F ':.*## ' '/^[a-z-]+:.*## /{printf "  make %-20s %s\n", $$1, $$2}' $(MAKEFILE_LIST)

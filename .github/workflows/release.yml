@@ -16,8 +16,20 @@ jobs:
   long:
     uses: ./.github/workflows/nightly.yml
 
+  before-release:
+    strategy:
+      fail-fast: false
+      matrix:
+        command:
+          # The race detector of Go 1.26 can crash on timers in virtual time.
+          - GOTOOLCHAIN=go1.27.3 make test-release-faults
+          - make test-release-outside
+    uses: ./.github/workflows/linux.yml
+    with:
+      command: ${{ matrix.command }}
+
   release:
-    needs: [test, long]
+    needs: [test, long, before-release]
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     container: golang:1.26-bookworm
