@@ -144,16 +144,16 @@ func runSequence(t *testing.T, host dockerHost, dir string, seed int) sequenceCo
 	return counts
 }
 
-func TestSequences(t *testing.T) {
+// firstSequences is the number of seeds that run without the build tag long.
+const firstSequences = 10
+
+func TestSequences(t *testing.T) { testSequences(t, 0, cmp.Or(*sequences, firstSequences)) }
+
+func testSequences(t *testing.T, first, end int) {
 	t.Parallel()
 	needUnix(t)
-	count := 100
-	if testing.Short() {
-		t.Attr("short", "shortened")
-		count = 10
-	}
 	var sum sequenceCounts
-	for seed := range cmp.Or(*sequences, count) {
+	for seed := first; seed < end; seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				m := newModelHost(t)

@@ -25,6 +25,10 @@ func (c *cluster) tour() {
 	t.setUp()
 	t.stopServer()
 	t.deploys()
+	if !long { // .ci/run takes only the tutorial
+		return
+	}
+
 	t.addHost()
 	t.fromCI()
 	t.backup()

@@ -104,25 +104,21 @@ func errorRows() (main, variants []errorRow) {
 	return main, variants
 }
 
+// TestErrorRule checks one cell of each row. The build tag long adds the others.
 func TestErrorRule(t *testing.T) {
 	t.Parallel()
 	main, variants := errorRows()
 	for _, row := range slices.Concat(main, variants) {
-		t.Run(row.name, func(t *testing.T) { row.run(t, 1, 2, 4) })
+		t.Run(row.name, func(t *testing.T) { row.run(t, []float64{max(3, row.minRate)}, 2) })
 	}
 }
 
-// run checks a row for some numbers of hosts, and for each rate.
-func (row errorRow) run(t *testing.T, hosts ...int) {
-	if testing.Short() {
-		t.Attr("short", "shortened")
-	}
-
+// run checks a row for some rates of requests and numbers of hosts.
+func (row errorRow) run(t *testing.T, rates []float64, hosts ...int) {
 	var figures []string
 	for _, row.hosts = range hosts {
-		for _, row.rate = range []float64{0.2, 1, 3, 10, 100} {
-			skipped := testing.Short() && (row.hosts != 2 || row.rate != max(3, row.minRate))
-			if row.hosts < row.minHosts || row.rate < row.minRate || skipped {
+		for _, row.rate = range rates {
+			if row.hosts < row.minHosts || row.rate < row.minRate {
 				continue
 			}
 			cell := fmt.Sprintf("%dx%v", row.hosts, row.rate)

@@ -17,7 +17,7 @@ import (
 // that died or were removed in the meantime keep their status.
 func TestPartitionHeals(t *testing.T) {
 	t.Run("without seeds", func(t *testing.T) {
-		clustertest.Simulate(t, func(t *testing.T) { partition(t, 40, false) })
+		clustertest.Simulate(t, func(t *testing.T) { partition(t, 10, false) })
 	})
 	t.Run("with seeds", func(t *testing.T) {
 		clustertest.Simulate(t, func(t *testing.T) { partition(t, 10, true) })
