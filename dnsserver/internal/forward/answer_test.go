@@ -36,3 +36,25 @@ func FuzzReadSections(f *testing.F) {
 		_, _ = m.Pack()
 	})
 }
+
+// A packet counts as the answer only if it is a response with the ID and the opcode of the query.
+func TestHeaderMustMatchTheQuery(t *testing.T) {
+	query := &dns.Msg{MsgHdr: dns.MsgHdr{Id: 7}}
+	for name, tt := range map[string]struct {
+		header dns.MsgHdr
+		want   bool
+	}{
+		"the answer":     {dns.MsgHdr{Id: 7, Response: true}, true},
+		"another ID":     {dns.MsgHdr{Id: 8, Response: true}, false},
+		"no response":    {dns.MsgHdr{Id: 7}, false},
+		"another opcode": {dns.MsgHdr{Id: 7, Response: true, Opcode: dns.OpcodeNotify}, false},
+	} {
+		packet, err := (&dns.Msg{MsgHdr: tt.header}).Pack()
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := readHeader(packet, query) != nil; got != tt.want {
+			t.Errorf("%s: accepted is %t", name, got)
+		}
+	}
+}
