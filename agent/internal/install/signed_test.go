@@ -41,3 +41,21 @@ func TestRefusedValues(t *testing.T) {
 		h.want(h.do("", "v1", ""), "*no key*")
 	})
 }
+
+// A second signed release closes the way back for good, even if the first one is installed again.
+func TestReturnToTheFirstSignedReleaseAllowsNothingUnsigned(t *testing.T) {
+	withKey(t, func(h keyedHost) {
+		first := h.seal("one")
+		h.want(h.send(protocol.ForDeploy, first, "a"), "[]")
+		h.want(h.send(protocol.ForDeploy, h.seal("two"), "b"), "[]")
+
+		// The ID of a rollout is not signed, so an order can repeat that of the first release.
+		h.want(h.send(protocol.ForDeploy, first, "a"), "[]")
+
+		// Try to withdraw that deploy, and to install the tag from before it.
+		for _, tag := range []string{"", "v1"} {
+			h.do(protocol.ForRollback, tag, "a")
+			h.want(h.running(), "*PASSWORD=one *")
+		}
+	})
+}
