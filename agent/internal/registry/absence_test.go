@@ -57,6 +57,16 @@ func TestResultsAfterAbsence(t *testing.T) {
 			n.always(tt.want)
 		})
 	}
+	onNode(t, "reboot just after a save", func(n *node) {
+		n.serve("0s")
+		n.must(n.register(fmt.Sprintf(primary, "1m"))) // the change saves the results
+		n.is(service.Passing)
+
+		n.boot = "second"
+		n.answers(service.Passing, slow)
+		n.restartAfter(time.Second)
+		n.is(service.Critical)
+	})
 	onNode(t, "keep_critical waits for the result", func(n *node) {
 		n.serve("10m")
 		n.answers(service.Critical, slow)
