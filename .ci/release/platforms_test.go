@@ -31,11 +31,15 @@ func TestRelease(t *testing.T) {
 
 // TestTestsCompile checks the types for each shipped platform. "make check" takes only two.
 func TestTestsCompile(t *testing.T) {
+	program := filepath.Join(t.TempDir(), "typecheck")
+	if out, err := exec.Command("go", "build", "-o", program, "./typecheck").CombinedOutput(); err != nil {
+		t.Fatalf("%v\n%s", err, out)
+	}
+
 	for platform := range strings.SplitSeq(allPlatforms, ",") {
 		t.Run(platform, func(t *testing.T) {
-			if out, err := exec.Command("go", "run", "./typecheck", platform).CombinedOutput(); err != nil {
-				t.Errorf("%v\n%s", err, out)
-			}
+			_, err := output(program, platform)
+			check(t, err)
 		})
 	}
 }

@@ -1,10 +1,8 @@
-// Command typecheck checks the types of all code and tests of the workspace for other platforms. That
-// also finds constants that do not fit into 32 bits. The compiler and "go vet" need minutes for a
-// platform, because they read the functions of all dependencies.
+// Command typecheck checks the types of all code and tests of the current workspace or module, for some
+// platforms. That also finds constants that do not fit into 32 bits. The compiler and "go vet" need
+// minutes for a platform, because they read the functions of all dependencies.
 //
 //	typecheck PLATFORM...    such as windows/amd64 or linux/armv7
-//
-// It runs in the folder of the command release.
 package main
 
 import (
@@ -22,9 +20,6 @@ import (
 	"path/filepath"
 	"strings"
 )
-
-// root is the top directory of the repository.
-const root = "../.."
 
 func main() {
 	if len(os.Args) < 2 {
@@ -83,12 +78,11 @@ type listedPackage struct {
 	DepOnly    bool
 }
 
-// listPackages returns the packages and tests of the workspace, each after its dependencies.
+// listPackages returns the packages and tests of the main modules, each after its dependencies.
 func listPackages(system, arch string) ([]listedPackage, error) {
 	list := exec.Command("go", "list", "-deps", "-test", "-tags=long,release",
 		"-json=ImportPath,Dir,GoFiles,ImportMap,DepOnly", "work")
-	list.Dir = root
-	list.Env = append(os.Environ(), "CGO_ENABLED=0", "GOWORK=", "GOOS="+system, "GOARCH="+arch)
+	list.Env = append(os.Environ(), "CGO_ENABLED=0", "GOOS="+system, "GOARCH="+arch)
 	list.Stderr = os.Stderr
 	out, err := list.Output()
 	if err != nil {
