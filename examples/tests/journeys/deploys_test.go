@@ -168,6 +168,7 @@ func (d *deploys) good() {
 	d.run(web1, "sudo systemctl restart gossip")
 	if d.mode != withProgram {
 		d.run(web1, "cd /srv/web; sudo "+d.compose()+" up -d --no-deps web")
+		d.await(web1, "cd /srv/web; sudo "+d.compose()+" ps", "db")
 		migration := d.script("reference/deploy/migrations", "migrate")
 		d.executed = append(d.executed, migration)
 		d.await(web1, strings.Replace(migration, "docker compose", d.compose(), 1)+" 2>&1", "migrated")
