@@ -80,6 +80,9 @@ type Instance struct {
 	// Updating means that only an update drains it, and that it could take requests before. Status is
 	// still the real result of its checks.
 	Updating bool `json:"updating,omitempty"`
+	// ShuttingDown means that the shutdown of its host drains it, and no operator does. Versions up to
+	// 0.8.0 do not set it.
+	ShuttingDown bool `json:"shutting_down,omitempty"`
 	// MaintenanceCode is set with the status Maintenance. Read it with [Instance.WhyMaintenance].
 	MaintenanceCode MaintenanceCode `json:"maintenance_code,omitempty"`
 
@@ -131,6 +134,7 @@ func (i Instance) Equal(o Instance) bool {
 		i.Flapping == o.Flapping &&
 		i.KeepCritical == o.KeepCritical &&
 		i.Updating == o.Updating &&
+		i.ShuttingDown == o.ShuttingDown &&
 		slices.Equal(i.Resolved, o.Resolved) &&
 		i.MaintenanceCode == o.MaintenanceCode &&
 		i.TimedOut == o.TimedOut &&

@@ -21,6 +21,7 @@ type Lease struct {
 	drain, shared bool
 	evicted       bool
 	forOperator   bool // the drain counts as that of an operator
+	forShutdown   bool
 }
 
 // leases are those of one service, oldest first.
@@ -30,6 +31,14 @@ func (ls leases) drain() bool { return slices.ContainsFunc(ls, func(l *Lease) bo
 
 func (ls leases) evict() bool {
 	return slices.ContainsFunc(ls, func(l *Lease) bool { return l.evicted })
+}
+
+func (ls leases) forOperator() bool {
+	return slices.ContainsFunc(ls, func(l *Lease) bool { return l.forOperator })
+}
+
+func (ls leases) forShutdown() bool {
+	return slices.ContainsFunc(ls, func(l *Lease) bool { return l.forShutdown })
 }
 
 // Lease returns a lease of the services with these IDs, or ErrLeased. Call Release.
@@ -50,7 +59,7 @@ func (r *Registry) DrainUntilExit(ids []string) {
 	r.mu.Lock()
 	l := r.addLease(ids)
 	l.shared = true
-	l.forOperator = true
+	l.forShutdown = true
 	r.mu.Unlock()
 	l.Drain(true)
 }

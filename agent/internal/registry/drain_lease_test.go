@@ -115,3 +115,35 @@ func TestOnlyTheDrainOfAnUpdateIsUpdating(t *testing.T) {
 	l.Drain(true)
 	expect("while an operator waits for a drain", false)
 }
+
+func TestShutdownIsNeitherAnUpdateNorAnOperator(t *testing.T) {
+	t.Parallel()
+	for name, tt := range map[string]struct {
+		before       func(*rig) error
+		shuttingDown bool
+	}{
+		"passing":      {func(*rig) error { return nil }, true},
+		"critical":     {func(r *rig) error { r.result("c", service.Critical); return nil }, true},
+		"drained":      {func(r *rig) error { return r.Drain("w", true) }, false},
+		"node drained": {func(r *rig) error { return r.Drain("", true) }, false},
+		"in an update": {func(r *rig) error {
+			l, err := r.Lease([]string{"w"})
+			l.Drain(true)
+			return err
+		}, true},
+	} {
+		r := newRig(t, "")
+		if err := r.Register(web("w", "c"), false); err != nil {
+			t.Fatal(err)
+		}
+		r.result("c", service.Passing)
+		if err := tt.before(r); err != nil {
+			t.Fatal(err)
+		}
+
+		r.DrainUntilExit([]string{"w"})
+		if i := r.Services()[0].Instance; !i.Drain || i.Updating || i.ShuttingDown != tt.shuttingDown {
+			t.Errorf("%s: got %+v", name, i)
+		}
+	}
+}

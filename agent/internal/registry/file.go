@@ -140,7 +140,7 @@ func (r *Registry) publishedStates() map[string]state {
 	states := map[string]state{}
 	for id, i := range r.last {
 		drainedWithNode := id != "" && r.last[""].Drain
-		s := state{Drain: i.Drain && !i.Updating && !drainedWithNode}
+		s := state{Drain: i.Drain && !i.Updating && !i.ShuttingDown && !drainedWithNode}
 
 		// NodeMaintenance marks a maintenance that is inherited: from the node, or on the node from a Hold.
 		if i.Status == service.Maintenance && (i.Results == nil || !i.Results.NodeMaintenance) {

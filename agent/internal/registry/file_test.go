@@ -60,6 +60,7 @@ func TestOrdersSurviveDamage(t *testing.T) {
 		"drain":               func(n *node) { n.must(n.Drain("web", true)) },
 		"drain of node":       func(n *node) { n.must(n.Drain("", true)) },
 		"hold":                func(n *node) { n.Hold("handlers") },
+		"shutdown":            func(n *node) { n.DrainUntilExit([]string{"web"}) },
 	} {
 		onNode(t, name, func(n *node) {
 			n.must(n.register(unchecked))

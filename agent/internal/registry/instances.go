@@ -274,6 +274,7 @@ func (r *Registry) instance(s definition.Service, checks []Check) service.Instan
 	r.keepTimedOut(&i, s, checks)
 
 	i.Updating = i.Status != service.Maintenance && r.updating(s, last, known)
+	i.ShuttingDown = i.Drain && r.leases[s.ID].forShutdown() && !r.drainedByOperator(s.ID)
 	s.Weights.Apply(&i)
 	inheritedMaintenance := i.Status == service.Maintenance && !r.states[s.ID].Maintenance
 	describe(&i, s, checks, last, inheritedMaintenance)
@@ -320,16 +321,18 @@ func (r *Registry) maintenanceOrder(id, name string) (order state, code service.
 	return r.hold, service.AwaitsHandlers
 }
 
+// drainedByOperator reports whether an operator drains a service or its node, or waits to do so. The
+// caller holds mu.
+func (r *Registry) drainedByOperator(id string) bool {
+	return r.leases[id].forOperator() || r.states[id].Drain || r.states[""].Drain
+}
+
 // updating reports whether an update is the only reason why a service is out of traffic: the
-// update's lease drains the service, no operator does, and it had traffic before. If known is true,
-// last is the instance as it was last published. The caller holds mu.
+// update's lease drains the service, no operator or shutdown does, and it had traffic before. If
+// known is true, last is the instance as it was last published. The caller holds mu.
 func (r *Registry) updating(s definition.Service, last service.Instance, known bool) bool {
 	ls := r.leases[s.ID]
-	if !ls.drain() {
-		return false
-	}
-	leaseForOperator := slices.ContainsFunc(ls, func(l *Lease) bool { return l.forOperator })
-	if leaseForOperator || r.states[s.ID].Drain || r.states[""].Drain {
+	if !ls.drain() || ls.forShutdown() || r.drainedByOperator(s.ID) {
 		return false
 	}
 

@@ -156,6 +156,7 @@ func (s *service) step(at time.Time, view View, immediately bool) (Status, time.
 
 	st.DrainTimeouts = next.drainTimeouts(facts)
 	s.commit(at, next, &st, decision.Reason)
+	st.Interrupted = s.interrupted(want)
 	return st, s.nextDeadline(at, view, st)
 }
 
@@ -335,11 +336,20 @@ func (s *service) commit(at time.Time, next moves, st *Status, holdReason string
 	st.Service = s.set
 	st.Gen = s.gen
 	st.Known = true
+}
+
+// interrupted returns the servers that keep their keys while they are out of service. A cache whose
+// host installs patches before a reboot still answers, and is no fault.
+func (s *service) interrupted(want desired.Result) (names []string) {
 	for _, srv := range s.set.Servers {
-		if s.instances[srv.Name].Interrupted {
-			st.Interrupted = append(st.Interrupted, srv.Name)
+		if !s.instances[srv.Name].Interrupted {
+			continue
+		}
+		if now, offered := want.Server(srv.Name); !offered || !now.AwaitsShutdown() {
+			names = append(names, srv.Name)
 		}
 	}
+	return names
 }
 
 // forget deletes the instances that do not matter any more. A service without servers keeps its

@@ -32,7 +32,12 @@ func (s Server) Interrupted() bool {
 	}
 
 	i := s.decision.Instance
-	drainedByOperator := i.Drain && !i.Updating
+	drainedByOperator := i.Drain && !i.Updating && !i.ShuttingDown
 	takenOut := drainedByOperator || i.Weight == 0 || i.WhyMaintenance() == service.ByOperator
 	return !s.Healthy() && !takenOut
+}
+
+// AwaitsShutdown reports whether the server still works, and its host has drained it to shut down.
+func (s Server) AwaitsShutdown() bool {
+	return s.Alive() && s.decision.Instance.ShuttingDown && !s.FailsCheck()
 }

@@ -54,6 +54,12 @@ func TestConditionsOfAServer(t *testing.T) {
 		"drained":                        {instance: state{Status: passing, Drain: true}, ask: instance.Drains},
 		"updating":                       {instance: updating, ask: instance.Drains, want: "interrupted"},
 		"updating, and drained by a tag": {instance: updating, tag: "lb=drain", ask: instance.Drains},
+		"shutting down": {
+			instance: state{Status: passing, Drain: true, ShuttingDown: true}, ask: instance.Drains, want: "interrupted",
+		},
+		"shutting down, and drained by a tag": {
+			instance: state{Status: passing, Drain: true, ShuttingDown: true}, tag: "lb=drain", ask: instance.Drains,
+		},
 		"critical": {
 			instance: state{Status: critical},
 			ask:      instance.Critical, unfit: instance.Critical, want: "declines fails interrupted",

@@ -53,8 +53,10 @@ func endpoint(spec Spec, m api.Member, i service.Instance) (s Server, err error)
 	i.Drain = i.Drain || spec.Drains(s.Server)
 	for key, value := range spec.DrainTags {
 		if got, ok := m.Tags[key]; ok && got == value {
+			// The tag drains it, whether or not an update or a shutdown does.
 			i.Drain = true
-			i.Updating = false // the tag drains it, whether or not an update does
+			i.Updating = false
+			i.ShuttingDown = false
 		}
 	}
 

@@ -253,7 +253,7 @@ func (t targetFacts) serviceFault() api.BalancerProblem {
 			p.Text = "needs longer than connect_timeout to connect to each server of " + name + ", although their checks pass"
 		case t.ring && s.Redis && len(s.Interrupted) > 0:
 			p.Code = codeShardDown
-			p.Text = fmt.Sprintf("keeps keys of %s on a server that is critical, failed or updating: %s",
+			p.Text = fmt.Sprintf("keeps keys of %s on a server that is critical, failed, updating or shutting down: %s",
 				name, strings.Join(s.Interrupted, ", "))
 			p.Remedy = fmt.Sprintf("change nothing, but start Redis and the agent of %[2]s; "+
 				"to give up its keys, run `gossip-lbsync drain %[1]s %[2]s` on each proxy", s.Name, s.Interrupted[0])

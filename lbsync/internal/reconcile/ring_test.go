@@ -31,6 +31,10 @@ func shards(state string) []api.Member {
 		i.Drain, i.Updating = true, true
 	case "drains":
 		i.Drain = true
+	case "shuts down":
+		i.Drain, i.ShuttingDown = true, true
+	case "stopped at a shutdown":
+		i.Status, i.Drain, i.ShuttingDown = service.Critical, true, true
 	case "starts":
 		i.Status, i.MaintenanceCode = service.Maintenance, service.AwaitsHandlers
 	case "maintenance":
@@ -62,6 +66,8 @@ func TestRingKeepsInterruptedServers(t *testing.T) {
 		"stop":        {true, "", []step{{"critical", 20, "fault"}, {"critical", 20, "fault"}, {"passes", 1, "on"}}},
 		"update":      {true, "", []step{{"updates", 20, "fault"}, {"drains", 3, "off"}}},
 		"reboot":      {true, "", []step{{"critical", 20, "fault"}, {"critical, drains", 1, "on"}, {"failed", 20, "fault"}, {"deregistered", 1, "on"}, {"starts", 20, "fault"}}},
+		"slow reboot": {true, "", []step{{"shuts down", 20, "on"}, {"stopped at a shutdown", 20, "fault"}, {"failed", 1, "fault"}, {"passes", 1, "on"}}},
+		"retire":      {true, "", []step{{"shuts down", 20, "on"}, {"left", 3, "off"}}},
 		"drain":       {true, "", []step{{"critical", 20, "fault"}, {"critical, drains", 1, "on"}, {"critical, drains", 1, "off"}}},
 		"maintenance": {true, "", []step{{"maintenance", 3, "off"}}},
 		"leave":       {true, "", []step{{"critical", 20, "fault"}, {"left", 3, "off"}}},

@@ -360,6 +360,7 @@ func sameDefinition(a, b service.Instance) bool {
 		i.Flapping = false
 		i.KeepCritical = false
 		i.Updating = false
+		i.ShuttingDown = false
 		i.TimedOut = false
 		i.MaintenanceCode = ""
 	}

@@ -90,6 +90,9 @@ func TestRebootDrainsUntilTheServiceIsBack(t *testing.T) {
 			t.Error("the pre-stop has not waited for the load balancer")
 		}
 		f.serves(0, 0, 2)
+		if seen := web(f.hosts[0].agent, name(1)); !seen.ShuttingDown || seen.Updating {
+			t.Errorf("another host sees %+v", seen)
+		}
 		f.kill(1) // the last report to its ttl check has passed, and is valid for an hour
 		f.mu.Lock()
 		f.hosts[1].started = time.Now().Add(time.Minute)
