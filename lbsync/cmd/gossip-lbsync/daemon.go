@@ -28,7 +28,8 @@ type daemon struct {
 	loop    atomic.Pointer[reconcile.Loop] // the current one
 	opt     options
 	cfg     *config.Config
-	targets []*apply.Updater // of cfg
+	targets []*apply.Updater   // of cfg
+	earlier reconcile.Handover // of the last loop that has stopped
 	store   *record.Store
 	log     *slog.Logger
 	metrics *reconcile.Metrics
@@ -110,6 +111,7 @@ func (d *daemon) buildLoop(cfg *config.Config, targets []*apply.Updater) (*recon
 		Config:    cfg,
 		Source:    d.conns.watcher,
 		Permits:   d.conns.permits,
+		Earlier:   d.earlier,
 		Store:     d.store,
 		Log:       d.log,
 		Metrics:   d.metrics,
@@ -130,14 +132,15 @@ func (d *daemon) serve(ctx context.Context, signals <-chan os.Signal) error {
 	readyBy := time.Now().Add(d.cfg.Source.Timeout + d.cfg.Source.Settle)
 	notifier.Go(func() { d.notifyManager(notifyCtx, readyBy) })
 
+	var loops sync.WaitGroup
+	defer loops.Wait()
 	for {
 		loopCtx, stopLoop := context.WithCancel(ctx)
-		var wg sync.WaitGroup
 		loop := d.loop.Load()
-		wg.Go(func() { loop.Run(loopCtx) })
+		loops.Go(func() { loop.Run(loopCtx) })
 		cfg, result := d.awaitNewConfig(ctx, signals)
 		stopLoop()
-		wg.Wait()
+		d.earlier = loop.HandOver()
 		if cfg == nil {
 			return nil
 		}
@@ -146,7 +149,8 @@ func (d *daemon) serve(ctx context.Context, signals <-chan os.Signal) error {
 		result <- err
 		if err != nil {
 			d.log.Error("invalid new configuration; keeping the old one", "error", err)
-			// The old loop has ended, so the old configuration needs a new one.
+			// The old configuration needs a new loop. That uses the same targets, so their passes must end.
+			loops.Wait()
 			if loop, err = d.buildLoop(d.cfg, d.targets); err != nil {
 				return err
 			}

@@ -83,3 +83,67 @@ target "template" "list" {
 	}
 	content("web\n")
 }
+
+func TestReloadDuringASlowTargetStopsNoOther(t *testing.T) {
+	dir := t.TempDir()
+	cluster := startSerf(t, "lb", "a role=web port=80", "b role=web port=81")
+	lbtest.Write(t, dir, "t", "{{range ready .Services.web}}{{.Name}}{{end}}{{.Vars.sign}}")
+	const target = `
+target "template" %q {
+  services = ["web"]
+  vars     = { sign = %q }
+  file {
+    template = "t"
+    dest     = %[1]q
+  }
+  reload { command = ["sh", "-c", %[3]q] }
+}`
+	hangs := fmt.Sprintf("touch %[1]s/waits; until test -e %[1]s/go; do sleep 0.05; done", dir)
+	configure := func(sign string) string {
+		return lbtest.Write(t, dir, "lbsync.hcl", fmt.Sprintf(`
+state_dir = "state"
+source "gossip" {
+  address = %q
+  settle  = "100ms"
+}
+service "web" {
+  endpoint { allow_loopback = true }
+}`, cluster.rpc)+fmt.Sprintf(target, "slow", sign, hangs)+fmt.Sprintf(target, "fast", sign, "true"))
+	}
+	path := configure("1")
+
+	ctx, stop := context.WithCancel(context.Background())
+	var log output
+	done := make(chan int)
+	go func() { done <- execute(ctx, []string{"run", "-config", path}, &log, &log) }()
+	t.Cleanup(func() {
+		lbtest.Write(t, dir, "go", "")
+		stop()
+		<-done
+	})
+	content := func(file, want string) {
+		t.Helper()
+		lbtest.Eventually(t, func() error {
+			if data, err := os.ReadFile(filepath.Join(dir, file)); err != nil || string(data) != want {
+				return fmt.Errorf("%s holds %q (%w), want %q; log:\n%s", file, data, err, want, log.String())
+			}
+			return nil
+		})
+	}
+	content("waits", "")
+	content("fast", "ab1\n")
+
+	configure("2")
+	if r := command(ctx, "reload", "-config", path); r.code != exitOK || !strings.Contains(r.stdout+r.stderr, "template/slow") {
+		t.Errorf("got %+v", r)
+	}
+	command(ctx, "drain", "-config", path, "web", "a")
+	content("fast", "b2\n")
+	if r := command(ctx, "status", "-config", path); !strings.Contains(r.stdout, "earlier configuration") {
+		t.Errorf("the status hides the slow target: %+v", r)
+	}
+	content("slow", "ab1\n")
+
+	lbtest.Write(t, dir, "go", "")
+	content("slow", "b2\n")
+}

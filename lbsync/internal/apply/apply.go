@@ -84,6 +84,7 @@ type Updater struct {
 	runningStructure string
 	slowDisk         func(time.Duration, RuntimeUpdate) // set by OnSlowDisk; may be nil
 	recheck          bool                               // passes also check unchanged files, until a check has passed
+	recalled         bool                               // see recall
 	checkPassed      bool                               // the last check of the files has passed
 }
 
@@ -201,9 +202,25 @@ type pass struct {
 // loaded identifies, by hashes, what the running process has loaded; empty if unknown.
 type loaded struct{ bytes, structure string }
 
+// recall lets the adapter read its memory again before the first pass. After a reload, a pass with
+// the earlier configuration may have saved it since the adapter was created.
+func (t *Updater) recall() error {
+	a, remembers := t.adapter.(interface{ Recall() error })
+	if t.recalled || !remembers {
+		return nil
+	}
+	err := a.Recall()
+	t.recalled = err == nil
+	return err
+}
+
 // begin starts a pass. It reads the record, the files and the running load balancer, and renders
 // the new files. It does not install them.
 func (t *Updater) begin(ctx context.Context, pools adapter.Pools) (*pass, error) {
+	if err := t.recall(); err != nil {
+		return nil, t.fail(StageState, err)
+	}
+
 	p := &pass{updater: t, pools: pools}
 	err := p.onDisk(p.load)
 	if err != nil {

@@ -69,10 +69,17 @@ func New(cfg config.Target, memory adapter.Memory) (*Adapter, error) {
 	if r := cfg.HAProxy.Runtime; r.Socket != "" {
 		a.socket = cli.New(r.Socket, r.Timeout)
 	}
-	if _, err := memory.Load(&a.slots); err != nil {
+	if err := a.Recall(); err != nil {
 		return nil, fmt.Errorf("target %s: %w", cfg.ID(), err)
 	}
 	return a, nil
+}
+
+// Recall reads the saved slots.
+func (a *Adapter) Recall() error {
+	a.slots = slots{}
+	_, err := a.memory.Load(&a.slots)
+	return err
 }
 
 // Traits returns that servers can be changed without a reload if the Runtime API is configured.

@@ -64,6 +64,7 @@ type Options struct {
 	Log     *slog.Logger // nil for none
 	Metrics *Metrics     // nil for none
 	Permits Permits      // nil for none
+	Earlier Handover     // of the loop that this one replaces
 	DryRun  bool         // Run only logs what it would do; use it with record.DryRun
 	// Unused returns the backends or upstreams of a target to which nothing sends requests; may be nil.
 	Unused func(context.Context, config.Target) []string
@@ -84,6 +85,8 @@ type Loop struct {
 	store       *record.Store
 	saver       saver
 	workers     []*worker
+	earlier     Handover
+	saved       chan struct{} // closed when Run has saved the state for the last time
 	log         *slog.Logger
 	metrics     *Metrics
 	permits     Permits
@@ -122,6 +125,8 @@ func New(o Options) (*Loop, error) {
 		unused:    o.Unused,
 		certified: o.Certified,
 		hostNames: o.HostNames,
+		earlier:   o.Earlier,
+		saved:     make(chan struct{}),
 		shared:    newSharedState(),
 		woken:     make(chan struct{}, 1),
 		lastStep:  time.Now(),
@@ -172,8 +177,8 @@ func New(o Options) (*Loop, error) {
 const maxPause = 100 * time.Millisecond
 
 // Run starts the workers of the targets, and then makes a decision after each change, until ctx
-// ends. Failed targets are tried again. Before it returns, it waits for the workers and saves the
-// state.
+// ends. Failed targets are tried again. Before it returns, it saves the state and waits for the
+// workers.
 func (l *Loop) Run(ctx context.Context) {
 	l.runs.Store(true)
 	l.metrics.inSync.saver.Store(&l.saver)
@@ -182,19 +187,25 @@ func (l *Loop) Run(ctx context.Context) {
 		l.shared.setServers(st.Service.Name, desiredSet{set: st.Service, gen: st.Gen})
 	}
 
-	var workers sync.WaitGroup
+	var helpers sync.WaitGroup
 	for _, w := range l.workers {
-		workers.Go(func() { w.follow(ctx) })
-		workers.Go(func() { w.observe(ctx) })
+		go w.follow(ctx)
+		helpers.Go(func() { w.observe(ctx) })
 	}
-	workers.Go(func() { l.entries.Run(ctx, l.cfg.Source) })
-	workers.Go(func() { l.saver.keepSaving(ctx) })
-	workers.Go(func() { l.hosts.Run(ctx, l.wake) })
+	helpers.Go(func() { l.entries.Run(ctx, l.cfg.Source) })
+	helpers.Go(func() { l.saver.keepSaving(ctx) })
+	helpers.Go(func() { l.hosts.Run(ctx, l.wake) })
 	if !l.dryRun {
-		workers.Go(func() { source.ServeUpdates(ctx, l.cfg.Source, l.announcement(), l.Answer, l.log) })
+		helpers.Go(func() { source.ServeUpdates(ctx, l.cfg.Source, l.announcement(), l.Answer, l.log) })
 	}
-	defer l.flush()
-	defer workers.Wait()
+	defer func() {
+		helpers.Wait()
+		l.flush()
+		close(l.saved)
+		for _, w := range l.workers {
+			<-w.ended
+		}
+	}()
 
 	var changes changeLog
 	var first sync.Once

@@ -67,6 +67,7 @@ type worker struct {
 	log     *slog.Logger
 	reloads rate.Bucket
 	count   chan struct{} // requests a read of the counters; capacity 1
+	ended   chan struct{} // closed when follow has returned
 	stalled atomic.Bool   // the pass has waited diskStall for the disk
 
 	// Guarded by loop.mu.
@@ -133,6 +134,7 @@ func (l *Loop) newWorker(t Updater) *worker {
 		log:     l.log.With("target", t.ID()),
 		status:  TargetStatus{Target: t.ID(), State: Waiting, Since: time.Now()},
 		count:   make(chan struct{}, 1),
+		ended:   make(chan struct{}),
 		recent:  map[string]*recent{},
 		reloads: rate.Bucket{PerSecond: 1 / cfg.Reload.MinInterval.Seconds(), Burst: float64(max(cfg.Reload.Burst, 1))},
 	}
@@ -141,6 +143,12 @@ func (l *Loop) newWorker(t Updater) *worker {
 // follow keeps the target in sync until ctx ends. It makes a pass after each change, and at least
 // once per resync interval, unless the target is on hold or its input is incomplete.
 func (w *worker) follow(ctx context.Context) {
+	defer close(w.ended)
+	w.awaitEarlierPasses()
+	if ctx.Err() != nil {
+		return
+	}
+
 	if !w.loop.dryRun {
 		w.followDuringWrites(ctx)
 		defer w.OnSlowDisk(nil)

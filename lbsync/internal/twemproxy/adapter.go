@@ -36,10 +36,17 @@ func New(cfg config.Target, memory adapter.Memory) (*Adapter, error) {
 	if a.Adapter, err = generic.New(cfg, builtin); err != nil {
 		return nil, err
 	}
-	if _, err := memory.Load(&a.names); err != nil {
+	if err := a.Recall(); err != nil {
 		return nil, fmt.Errorf("target %s: names on the ring: %w", cfg.ID(), err)
 	}
 	return a, nil
+}
+
+// Recall reads the saved names of adopted servers.
+func (a *Adapter) Recall() error {
+	a.names = ringNames{}
+	_, err := a.memory.Load(&a.names)
+	return err
 }
 
 // Traits returns that a restart cuts all connections.
