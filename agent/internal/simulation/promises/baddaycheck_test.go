@@ -226,17 +226,24 @@ func (v *dayVerdict) checkOutage() {
 		return
 	}
 
-	var times []time.Time
-	for _, h := range v.app.hosts {
-		if at, ok := v.firstJob.installedOn(h); ok {
+	// A host that has failed all its requests before cannot show the outage.
+	var times, onWorking []time.Time
+	for i, h := range v.app.hosts {
+		at, ok := v.firstJob.installedOn(h)
+		if ok {
 			times = append(times, at)
 		}
+		if ok && !strings.Contains(failsPages+stuckPages, v.hosts[i:i+1]) {
+			onWorking = append(onWorking, at)
+		}
 	}
-	slices.SortFunc(times, time.Time.Compare)
+	if len(onWorking) == 0 {
+		return
+	}
 
 	away := v.app.databaseAway
+	noticed := latest(away.least, slices.MinFunc(onWorking, time.Time.Compare)).Add(admissionLag)
 	for _, at := range times {
-		noticed := latest(away.least, times[0]).Add(admissionLag)
 		if at.After(noticed) && at.Before(away.most) {
 			v.add("a further host is changed %v into an outage", at.Sub(away.least))
 		}
