@@ -79,18 +79,24 @@ func (o RolloutOptions) validate() error {
 	return err
 }
 
-// ErrorShare returns MaxErrors as a number below 1; 0 if it is not set.
+// ErrorShare returns MaxErrors as a number up to 1; 0 if it is not set.
 func (o RolloutOptions) ErrorShare() (float64, error) {
 	if o.MaxErrors == "" {
 		return 0, nil
 	}
 	digits, percent := strings.CutSuffix(o.MaxErrors, "%")
 	share, err := strconv.ParseFloat(digits, 64)
-	inRange := share >= 0 && share < 100
+	inRange := share >= 0 && share <= 100
 	if err != nil || !percent || !inRange {
-		return 0, fmt.Errorf("invalid max-errors %q: use a percentage below 100%%, such as 5%% or 0.5%%", o.MaxErrors)
+		return 0, fmt.Errorf("invalid max-errors %q: use a percentage up to 100%%, such as 5%% or 0.5%%", o.MaxErrors)
 	}
 	return share / 100, nil
+}
+
+// AcceptsAllErrors reports whether MaxErrors is 100%.
+func (o RolloutOptions) AcceptsAllErrors() bool {
+	share, _ := o.ErrorShare() // 0 if it is invalid
+	return share == 1
 }
 
 // Sizes applies complete options to a number of members. It returns how many are updated at the end

@@ -73,6 +73,8 @@ type answer struct {
 	Withheld bool `json:"withheld,omitempty"`
 	// Smoke means that it has a smoke test for the service. Versions up to 0.7.0 run none.
 	Smoke bool `json:"smoke,omitempty"`
+	// AllErrors means that it knows decide.Plan.AcceptsAllErrors. Versions up to 0.8.0 do not.
+	AllErrors bool `json:"all_errors,omitempty"`
 
 	Deploys map[string]api.DeployHost `json:"deploys,omitempty"` // by service; earlier versions have none
 }
@@ -137,6 +139,7 @@ func (m *Manager) answerStart(q question, records records, a *answer) {
 	a.Reads = m.reads(q.Key)
 	a.Files = true
 	a.Undos = true
+	a.AllErrors = true
 	a.Template = a.Reads && !m.cfg.Entries.HasHandler(q.Key)
 	for _, s := range m.cfg.Updater.Services(update.Select(q.Service, nil)) {
 		a.Instances++

@@ -62,7 +62,11 @@ func forRepair(o api.RolloutOptions, selected []decide.Selected, hosts []api.Dep
 	if _, _, err := o.Sizes(included); err != nil {
 		o.Waves = api.DefaultRolloutWaves
 	}
-	o.MaxErrors = ""
+
+	// A repair requires no counted requests.
+	if !o.AcceptsAllErrors() {
+		o.MaxErrors = ""
+	}
 	return o
 }
 

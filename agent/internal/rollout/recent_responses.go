@@ -21,7 +21,7 @@ const (
 )
 
 // recentResponses returns the responses that each member has just given with the stable value, or
-// nil if the request has no use for them. It can take decide.FreshCountTime.
+// nil if the request has no use for them. It can take decide.FirstCountTime and FreshCountTime.
 func (m *Manager) recentResponses(ctx context.Context, req Request) map[string]decide.Responses {
 	asksHealth := req.kind().AsksHealth()
 	limitsErrors := req.kind().Deploys() || req.Options.MaxErrors != ""
@@ -41,13 +41,18 @@ func (m *Manager) recentResponses(ctx context.Context, req Request) map[string]d
 	// If the key has just had another rollout, the errors may be from a release that is gone, and must
 	// not excuse errors of the candidate.
 	justChanged, stillChanging := m.recentChange(req.Key)
+	outdated := justChanged && (!asksHealth || decide.NeedsFreshCount(recent))
+	mayCount := asksHealth && !req.DryRun && !stillChanging
 	switch {
-	case !justChanged, asksHealth && !decide.NeedsFreshCount(recent):
-		return recent
-	case asksHealth && !req.DryRun && !stillChanging:
-		return m.countFresh(ctx, req.Options.Service)
+	case outdated && mayCount:
+		return m.beginCount(ctx, req.Options.Service).after(ctx, decide.FreshCountTime)
+	case outdated:
+		maps.DeleteFunc(recent, func(_ string, r decide.Responses) bool { return r.Errors > 0 })
+	case mayCount:
+		if outage := m.countOutage(ctx, req.Options.Service); outage != nil {
+			return outage
+		}
 	}
-	maps.DeleteFunc(recent, func(_ string, r decide.Responses) bool { return r.Errors > 0 })
 	return recent
 }
 
@@ -65,17 +70,43 @@ func (m *Manager) recentChange(key string) (ran, runs bool) {
 	return ran, runs
 }
 
-// countFresh returns the responses of each member from now until decide.FreshCountTime has passed.
-// A client waits, so it leaves out load balancers that answer late.
-func (m *Manager) countFresh(ctx context.Context, service string) map[string]decide.Responses {
-	ends := time.Now().Add(decide.FreshCountTime)
-	first := m.readCounters(ctx, service)
-	if len(first) == 0 || life.Sleep(ctx, time.Until(ends)) != nil {
+// countOutage returns the responses of each member during the next seconds if nearly all of them are
+// errors, and otherwise nil.
+func (m *Manager) countOutage(ctx context.Context, service string) map[string]decide.Responses {
+	count := m.beginCount(ctx, service)
+	if !decide.NeedsLongerCount(count.after(ctx, decide.FirstCountTime)) {
 		return nil
 	}
-	return decide.ResponsesBetween(first, m.readCounters(ctx, service))
+	if counted := count.after(ctx, decide.FirstCountTime+decide.FreshCountTime); decide.ShowsOutage(counted) {
+		return counted
+	}
+	return nil
 }
 
+// freshCount counts the responses of a service from its beginning on.
+type freshCount struct {
+	manager *Manager
+	service string
+	began   time.Time
+	first   map[decide.Counter]decide.Responses
+}
+
+func (m *Manager) beginCount(ctx context.Context, service string) freshCount {
+	c := freshCount{manager: m, service: service, began: time.Now()}
+	c.first = m.readCounters(ctx, service)
+	return c
+}
+
+// after waits until the count has some age, and returns the responses of each member. Without
+// counters, it returns nil at once.
+func (c freshCount) after(ctx context.Context, age time.Duration) map[string]decide.Responses {
+	if len(c.first) == 0 || life.Sleep(ctx, time.Until(c.began.Add(age))) != nil {
+		return nil
+	}
+	return decide.ResponsesBetween(c.first, c.manager.readCounters(ctx, c.service))
+}
+
+// readCounters leaves out load balancers that answer late, because a client waits.
 func (m *Manager) readCounters(ctx context.Context, service string) map[decide.Counter]decide.Responses {
 	ctx, cancel := context.WithTimeout(ctx, countPause)
 	defer cancel()

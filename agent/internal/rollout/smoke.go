@@ -3,6 +3,7 @@ package rollout
 import (
 	"context"
 	"errors"
+	"net/http"
 	"strings"
 	"sync"
 	"time"
@@ -55,11 +56,11 @@ func (w *member) noteSmoke(phase context.Context, r decide.Report) *decide.Smoke
 func (w *member) smokeTest(phase context.Context, r decide.Report) outcome {
 	records, _ := w.loadOwn()
 	rollout := w.rollout(records)
-	fails := func(result decide.SmokeResult) bool { return rollout.JudgeSmoke(r.Smoke, result).Failure != "" }
+	fails := func(result decide.SmokeResult) bool { return rollout.JudgeSmoke(r, result).Failure != "" }
 
 	results := w.requestPaths(phase, r, func(path string) smokeEffort {
-		unanswered := decide.SmokeResult{Path: path}
-		if fails(unanswered) {
+		serverError := decide.SmokeResult{Path: path, Status: http.StatusInternalServerError}
+		if fails(serverError) {
 			return fullEffort(fails)
 		}
 		return briefEffort(path)
@@ -70,7 +71,7 @@ func (w *member) smokeTest(phase context.Context, r decide.Report) outcome {
 
 	var failures []string
 	for _, result := range results {
-		verdict := rollout.JudgeSmoke(r.Smoke, result)
+		verdict := rollout.JudgeSmoke(r, result)
 		w.notices.warn(verdict.Warning)
 		if verdict.Forced {
 			w.notices.override(force.Set(force.Smoke))
@@ -141,7 +142,7 @@ func (w *member) requestPath(
 		if attempt > 0 && page.Status == 0 && ctx.Err() != nil {
 			break // the limit has cut this attempt short, so the one before says more
 		}
-		result = decide.SmokeResult{Path: path, Status: page.Status, Answer: page.String(), Passes: page.Passes}
+		result = decide.SmokeResult{Path: path, Status: page.Status, Answer: page.String(), Passes: page.Passes, Loop: page.Loop}
 		if !effort.again(result) {
 			break
 		}

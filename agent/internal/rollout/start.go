@@ -111,7 +111,7 @@ func (m *Manager) existing(req Request) (api.Rollout, bool) {
 		return api.Rollout{}, false
 	}
 
-	theirs, _ := json.Marshal(r.Plan.Options) // plain data
+	theirs, _ := json.Marshal(r.Plan.StatedOptions()) // plain data
 	own, _ := json.Marshal(req.Options)
 	if !slices.Equal(own, theirs) {
 		s.Warnings = append(slices.Clip(s.Warnings), "the rollout keeps its own options, which differ; abort it to use others")

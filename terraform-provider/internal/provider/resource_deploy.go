@@ -75,7 +75,7 @@ func (r *deployResource) Schema(_ context.Context, _ resource.SchemaRequest, res
 			MarkdownDescription: "ID of the files and their key, or null without files. It is no secret.",
 		},
 		"max_errors": optionalString("Share of failed requests, such as `2%`, above which an updated host fails. If set, " +
-			"HAProxy must count them. Defaults to `5%` where it does."),
+			"HAProxy must count them. Defaults to `5%` where it does. `100%` accepts all failed requests, and needs no HAProxy."),
 		"force": optionalBool("Whether to override the guards that protect traffic and data, as `gossip deploy -force` does. " +
 			"A warning names each guard that applied. Defaults to `false`."),
 		"min_hosts": optionalCount("Number of hosts that must have the service before the first apply deploys. Hosts that "+

@@ -58,7 +58,7 @@ A token for the deploys of one service:
 			fs.Lookup("timeout").Usage = "`TIME`: maximum time for the handlers and checks of one member, " +
 				"and to wait for a start (default 2m)"
 			fs.Lookup("max-errors").Usage = "`N%`: fail above this share of failed requests, " +
-				"and require HAProxy to count them (default 5% where it does)"
+				"and require HAProxy to count them (default 5% where it does); 100% does neither"
 
 			req := client.DeployRequest{SudoUser: c.Getenv("SUDO_USER")}
 			fs.BoolVar(&options.Force, "force", false, "override the guards that protect traffic and data, and name those that applied")

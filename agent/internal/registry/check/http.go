@@ -49,11 +49,11 @@ func newHTTPRequest(ctx context.Context, c definition.Check) (*http.Request, err
 
 // requestHTTP runs an HTTP check once. A status of 2xx passes, 429 is a warning, and others are
 // critical. The exception is a redirect to another host that was not followed: it passes, unless
-// the check allows only local redirects. It also returns that status, or 0 without an answer.
-func requestHTTP(ctx context.Context, c definition.Check, dial Dial) (outcome, int) {
+// the check allows only local redirects. It also returns the answer for a smoke test, without Passes.
+func requestHTTP(ctx context.Context, c definition.Check, dial Dial) (outcome, Page) {
 	req, err := newHTTPRequest(ctx, c)
 	if err != nil {
-		return outcome{service.Critical, "the URL or method is not valid"}, 0
+		return outcome{service.Critical, "the URL or method is not valid"}, Page{}
 	}
 
 	what := "HTTP " + req.Method + " " + redactedURL(req.URL)
@@ -66,18 +66,19 @@ func requestHTTP(ctx context.Context, c definition.Check, dial Dial) (outcome, i
 		if hops.seen {
 			o.output += ", after a redirect" + advice(c, req)
 		}
-		return o, 0
+		return o, Page{Loop: hops.loop}
 	}
 	defer resp.Body.Close()
+	page := Page{Status: resp.StatusCode}
 
 	// An error in the body counts only if the time is up. Small health scripts often announce a wrong
 	// length, or cause a reset because they exit without reading the request.
 	body, err := io.ReadAll(io.LimitReader(resp.Body, int64(c.OutputMaxSize)))
 	if err != nil && ctx.Err() != nil {
 		if resp.StatusCode/100 == 2 { // the service is only slow, and has reported no error
-			return unanswered(ctx, c, what+": "+resp.Status, err), 0
+			return unanswered(ctx, c, what+": "+resp.Status, err), Page{}
 		}
-		return failed(ctx, what+": "+resp.Status, err), resp.StatusCode
+		return failed(ctx, what+": "+resp.Status, err), page
 	}
 
 	status := service.Critical
@@ -97,7 +98,7 @@ func requestHTTP(ctx context.Context, c definition.Check, dial Dial) (outcome, i
 		// The application may expect the headers of a load balancer.
 		answer += advice(c, req)
 	}
-	return outcome{status, fmt.Sprintf("%s: %s Output: %s", what, answer, body)}, resp.StatusCode
+	return outcome{status, fmt.Sprintf("%s: %s Output: %s", what, answer, body)}, page
 }
 
 // newClient returns a client for one request. It uses no proxy: the check is about the service, not

@@ -18,6 +18,7 @@ type Dial func(ctx context.Context, network, addr string) (net.Conn, error)
 type Page struct {
 	Status int  // of HTTP; 0 without an answer
 	Passes bool // a check with this answer would keep the instance in traffic
+	Loop   bool // the redirects did not end; Status is 0
 }
 
 // RequestPage sends the request of an HTTP check once. Only ctx limits its time.
@@ -25,12 +26,16 @@ func RequestPage(ctx context.Context, c definition.Check, dial Dial) Page {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel() // closes the connections
 
-	o, status := requestHTTP(ctx, c, dial)
-	return Page{Status: status, Passes: !o.fails()}
+	o, page := requestHTTP(ctx, c, dial)
+	page.Passes = !o.fails()
+	return page
 }
 
 // String returns a text such as "404 Not Found", or "no answer".
 func (p Page) String() string {
+	if p.Loop {
+		return "a loop of redirects"
+	}
 	if p.Status == 0 {
 		return "no answer"
 	}

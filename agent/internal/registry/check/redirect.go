@@ -21,6 +21,7 @@ const (
 type redirects struct {
 	check definition.Check
 	seen  bool
+	loop  bool     // there were more than maxRedirects
 	away  *url.URL // the target on another host that was not followed
 }
 
@@ -36,6 +37,7 @@ func (r *redirects) follow(next *http.Request, via []*http.Request) error {
 		r.away = next.URL
 		return http.ErrUseLastResponse
 	case len(via) >= maxRedirects:
+		r.loop = true
 		return errors.New("stopped after 10 redirects")
 	}
 	return nil

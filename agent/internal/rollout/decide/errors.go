@@ -18,10 +18,31 @@ const deployErrors = "5%"
 
 // ErrorLimit returns the max-errors that applies, or "".
 func (p *Plan) ErrorLimit() string {
-	if p.Options.MaxErrors == "" && p.Kind().Deploys() {
+	if p.Options.MaxErrors == "" && p.Kind().Deploys() && !p.AcceptsAllErrors {
 		return deployErrors
 	}
 	return p.Options.MaxErrors
+}
+
+// acceptAllErrors stores the max-errors 100% in a form that versions up to 0.8.0 cannot misread. They
+// would take the option for 0%, and can become the driver by a downgrade, or after their host was
+// down. They know that the requests of an outlier fail no rollout.
+func (p *Plan) acceptAllErrors() {
+	p.AcceptsAllErrors = true
+	p.Options.MaxErrors = ""
+	p.Outliers = nil
+	for _, m := range p.Members {
+		p.Outliers = append(p.Outliers, m.Name)
+	}
+}
+
+// StatedOptions returns the options as the user has given them.
+func (p *Plan) StatedOptions() api.RolloutOptions {
+	o := p.Options
+	if p.AcceptsAllErrors {
+		o.MaxErrors = "100%"
+	}
+	return o
 }
 
 // RequiresCounts reports whether the rollout must not go on if the error limit cannot judge it.
@@ -51,6 +72,7 @@ type finding struct {
 	// reviewRequests sets these.
 	fromBefore bool // the baseline is from before the deploy
 	othersFail bool // other members failed requests in the same seconds
+	othersWork bool // other members worked during most of the errors
 	blocks     bool // requests fail right now, and no other member is seen to work
 }
 
@@ -182,6 +204,11 @@ func (s *step) failErrors(list findings) bool {
 	cause := fmt.Sprintf("%s failed: %s, which is more than %s; %s",
 		f.subject, f.describeOwn(), s.Plan.ErrorLimit(), f.describeComparison())
 	allFail := list.pooled().own.Errors == list.pooled().own.Total
+	mayBeExpected := f.othersFail || allFail && !f.othersWork
+	if s.Plan.Kind().AsksHealth() && mayBeExpected {
+		cause += "; if errors are expected, as behind a maintenance page or while both releases run, " +
+			"use -max-errors 100%"
+	}
 	s.blame(f.member, cause, allFail)
 	return true
 }

@@ -29,11 +29,14 @@ func usual(s site) site {
 	return s
 }
 
-// errorRows returns the main promises, and their variants.
+// errorRows returns the main promises, and their variants. To set a limit, run the row with -seeds 1000,
+// and subtract three standard deviations of 100 seeds from its worst cell.
 func errorRows() (main, variants []errorRow) {
 	arrives := func(_ site, e ending) bool { return e.promoted }
 	onTime := func(s site, e ending) bool { return e.promoted && e.seconds == s.usualTime() }
 	arrivesSoon := func(s site, e ending) bool { return e.promoted && e.seconds <= s.usualTime()+60 }
+	// On a busy site, the latest requests to the stable release are all from the watch, and none failed.
+	arrivesUnlessBusy := func(s site, e ending) bool { return e.promoted || s.hosts == 2 && s.rate > 10 }
 	pauses := func(_ site, e ending) bool { return e.HaltCode == codeFailed }
 	rollsBack := func(_ site, e ending) bool { return e.State == api.RolloutRollingBack }
 	stops := func(s site, e ending) bool { return e.firstWave == 0 || rollsBack(s, e) && e.Wave == e.firstWave }
@@ -76,10 +79,21 @@ func errorRows() (main, variants []errorRow) {
 		{"exhausts it, second job", usual(site{exhausts: 1, replaced: true}), 1, 3, inAMinute, 99},
 		{"exhausts it, takeover", usual(site{exhausts: 1, takeover: true}), 1, 3, inAMinute, 99},
 		{"away for 5 s, second job", usual(site{away: 5, replaced: true}), 1, 3, arrives, 98},
-		{"away for 5 s, full disk", usual(site{away: 5, lastFails: true}), 2, 3, rollsBack, 99},
+		{"away for 5 s, full disk", usual(site{away: 5, lastFails: true}), 2, 3, rollsBack, 94},
 		{"away for long", usual(site{away: never}), 2, 3, admitsNoMore, 99},
 		{"away for 45 s, repeated", usual(site{away: 45, repeats: true}), 1, 3, arrives, 98},
 		{"breaks it, full disk", usual(site{breaksOld: true, lastFails: true}), 2, 3, pauses, 99},
+
+		// All requests fail on purpose.
+		{"maintenance page", usual(site{page: true}), 2, 3, arrives, 98},
+		{"maintenance page, 100%", usual(site{page: true, accepts: true}), 1, 0, onTime, 100},
+		{"all fail, 100%", usual(site{candidate: 1, accepts: true}), 1, 0, onTime, 100},
+		{"all fail, 100%, old driver", usual(site{candidate: 1, accepts: true, oldDriver: true}), 1, 0, arrives, 100},
+		{"100%, full disk", usual(site{page: true, accepts: true, lastFails: true}), 2, 0, rollsBack, 100},
+
+		// A host sheds requests while another installs.
+		{"three quarters full", usual(site{full: 0.75, install: 25}), 2, 3, arrivesUnlessBusy, 87},
+		{"exhausts it in part, slow install", usual(site{exhausts: 0.4, install: 25}), 1, 3, rollsBack, 99},
 
 		// Hosts are sick before the deploy.
 		{"30% fail, half stuck", usual(site{candidate: 0.3, stuck: 0.45}), 2, 3, rollsBack, 99},
@@ -91,7 +105,7 @@ func errorRows() (main, variants []errorRow) {
 		{"fix, full disk", usual(site{stable: 1, lastFails: true}), 2, 1, pauses, 99},
 
 		// A comparison with the past must not harm these sites.
-		{"4% fail, as before", site{stable: 0.04, candidate: 0.04}, 2, 0, arrives, 90},
+		{"4% fail, as before", site{stable: 0.04, candidate: 0.04}, 2, 0, arrives, 82},
 		{"12% fail, as before", site{stable: 0.12, candidate: 0.12}, 2, 0, arrives, 90},
 		{"58% fail, as before", site{stable: 0.58, candidate: 0.58}, 2, 1, arrives, 98},
 		{"a scanner stays, repeated", usual(site{scanned: 0.3, repeats: true}), 2, 3, arrives, 98},

@@ -67,6 +67,9 @@ func NewPlan(k kind.Kind, o api.RolloutOptions, selected []Selected, recent map[
 	if state.healthy() {
 		p.Requests = ofWorking
 	}
+	if o.AcceptsAllErrors() {
+		p.acceptAllErrors()
+	}
 	return p, nil
 }
 
@@ -126,6 +129,30 @@ func NeedsFreshCount(recent map[string]Responses) bool {
 		}
 	}
 	return false
+}
+
+// FirstCountTime is how long each other start counts requests. A job may have just turned on a
+// maintenance page, which the recent responses hardly show. If NeedsLongerCount, the start counts
+// for FreshCountTime more.
+const FirstCountTime = time.Second
+
+// NeedsLongerCount reports whether over a tenth of the first count are errors.
+func NeedsLongerCount(counted map[string]Responses) bool {
+	return total(counted).share() > degradedShare
+}
+
+// ShowsOutage reports whether nine tenths of the longer count are errors. That count then replaces
+// the recent responses. Lesser errors do not, or one burst would excuse a bad release.
+func ShowsOutage(counted map[string]Responses) bool {
+	all := total(counted)
+	return all.Errors >= minErrors && 10*all.Errors >= 9*all.Total
+}
+
+func total(byMember map[string]Responses) (all Responses) {
+	for _, r := range byMember {
+		all = all.plus(r)
+	}
+	return all
 }
 
 // before returns the responses from before the deploy with which some members are compared: those

@@ -67,6 +67,8 @@ type Plan struct {
 	// most requests while the other members worked. So one broken host excuses no release on the others.
 	Requests Responses `json:"requests,omitzero"`
 	Outliers []string  `json:"outliers,omitempty"`
+	// AcceptsAllErrors stands for the max-errors 100%, which Options lacks. See acceptAllErrors.
+	AcceptsAllErrors bool `json:"accepts_all_errors,omitempty"`
 	// Start is the state of the service before a deploy or restart.
 	Start Start `json:"start,omitzero"`
 }

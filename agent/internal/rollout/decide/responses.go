@@ -155,6 +155,10 @@ func (d *Driver) Count(r Rollout, counters map[Counter]Responses, problem string
 		e.last = map[Counter]reading{}
 	}
 
+	if len(r.Progress[r.Driver()].Admit) > 0 {
+		e.timeline.pending.memberOut = true
+	}
+
 	var unchanged Responses
 	anyUpdated := false
 	for id, now := range counters {
@@ -168,7 +172,9 @@ func (d *Driver) Count(r Rollout, counters map[Counter]Responses, problem string
 		added := now.minus(last.Responses)
 		switch {
 		case phase != last.phase:
-			// This is the first reading in this phase, so the responses may be of either release.
+			// This is the first reading in this phase, so the responses may be of either release. The
+			// member may have been out of traffic until just now.
+			e.timeline.pending.memberOut = true
 		case phase == api.PhaseUpdated:
 			e.updated[id.Member] = e.updated[id.Member].plus(added)
 			e.timeline.pending.addUpdated(id.Member, added)

@@ -75,22 +75,29 @@ func (s *step) reviewRequests(f finding, members []string, timedOut bool) findin
 	seconds := s.timers.errors.timeline.of(members)
 	c := s.courseOf(seconds, before, limit)
 
+	// While the deploy keeps a member out, the others may shed requests that they have no room for. A
+	// rollback would take each member out once more, so these seconds show no lasting failure. They
+	// still count for the other rules, or a bad release could reach all members.
+	withAll := s.courseOf(seconds.withAllMembers(), before, limit)
+	c.outlasts = withAll.outlasts
+	c.unsettled = withAll.unsettled
+
 	// Other members show that a failure is not shared only if they worked during most of it. Their sum
 	// alone can mislead, because their number changes within a wave.
 	same := seconds.duringErrors()
 	othersAsBefore := same.baseline.Total >= minComparedRequests && same.baseline.share() <= before.share()+limit
-	othersWork := othersAsBefore && 2*seconds.unsharedErrors() > c.all.Errors
-	f.othersFail = same.baseline.degraded() && !othersWork
-	f.blocks = c.failsNow && !othersWork
+	f.othersWork = othersAsBefore && 2*seconds.unsharedErrors() > c.all.Errors
+	f.othersFail = same.baseline.degraded() && !f.othersWork
+	f.blocks = c.failsNow && !f.othersWork
 
 	switch {
-	case f.class == worse && othersWork:
+	case f.class == worse && f.othersWork:
 		// The failure is not shared, so nothing is excused.
 	case c.outlasts, c.noSuccess && timedOut:
 		f.class = worse
 		f.window = window{c.all, before}
 		f.fromBefore = true
-	case c.ended && !othersWork && f.class != better:
+	case c.ended && !f.othersWork && f.class != better:
 		f.class = fine
 	case f.class == worse && (c.continues(f.baseline, limit) || timedOut):
 		// The errors are too few for an outage, but they do not end.
@@ -101,7 +108,8 @@ func (s *step) reviewRequests(f finding, members []string, timedOut bool) findin
 }
 
 // holdForSharedFailure reports whether the deploy waits, because requests fail right now, and the
-// cause is open. The wait needs no limit: the errors either end, or outlast excusedOutage.
+// cause is open. The wait needs no limit: the errors either end, or outlast excusedOutage once the
+// admitted members are back.
 func (s *step) holdForSharedFailure() bool {
 	if !slices.ContainsFunc(s.requests, func(f finding) bool { return f.blocks }) {
 		return false

@@ -1,6 +1,7 @@
 package decide
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"math/rand/v2"
@@ -32,6 +33,12 @@ type site struct {
 	breaksOld bool    // the first install breaks the stable release for good
 	away      int     // for so long, from any moment, the database fails all requests
 	scanned   float64 // the share that a scanner adds on all hosts, from any moment on
+	page      bool    // a maintenance page fails all requests, from just before the deploy on
+
+	// full is the share of their capacity that the hosts use. Those that serve then get the requests of
+	// those that install, and shed what they have no room for.
+	full    float64
+	install int // replaces installTime
 
 	stuck     float64 // the share that fails on one host until any restart
 	broken    float64 // the share that always fails on one host
@@ -39,11 +46,14 @@ type site struct {
 	lastWorse bool    // the candidate fails all requests on the last host
 
 	undo     bool
+	accepts  bool // the deploy has the max-errors 100%
 	watch    int  // replaces the default
 	repeats  bool // the command is repeated within 20 s after a rollback
 	replaced bool // a second job aborts the deploy at any moment, and deploys such a release, too
 	takeover bool // the driver loses its memory at any moment
 	oldPlan  bool // the plan is that of version 0.7.0
+	// oldDriver means that the driver has version 0.8.0, and so lacks Plan.AcceptsAllErrors.
+	oldDriver bool
 }
 
 // ending is the verdict of a simulated deploy.
@@ -53,7 +63,7 @@ type ending struct {
 	seconds   int
 	firstWave int // in which requests to the candidate were counted
 	admitted  int // the second of the last admission
-	moment    int // see siteRun
+	moment    int // see siteRun; like the other times, from the start of this job
 }
 
 type siteHost struct {
@@ -123,7 +133,7 @@ func (s site) deploy(seed uint64) ending {
 	}
 	w.pass(recentTime)
 
-	e := w.job(w.recent(recentTime))
+	e := w.job(w.withOutage(w.recent(recentTime)))
 	if e.State != api.RolloutRollingBack || !s.repeats && !s.replaced {
 		return e
 	}
@@ -135,8 +145,29 @@ func (s site) deploy(seed uint64) ending {
 		seconds := int(FreshCountTime.Seconds())
 		w.pass(seconds)
 		recent = w.recent(seconds)
+	} else {
+		recent = w.withOutage(recent)
 	}
 	return w.job(recent)
+}
+
+// withOutage counts as a start does, and returns the responses for the plan.
+func (w *siteRun) withOutage(recent map[string]Responses) map[string]Responses {
+	if w.undo || w.oldPlan {
+		return recent
+	}
+
+	first := int(FirstCountTime.Seconds())
+	more := int(FreshCountTime.Seconds())
+	w.pass(first)
+	if !NeedsLongerCount(w.recent(first)) {
+		return recent
+	}
+	w.pass(more)
+	if counted := w.recent(first + more); ShowsOutage(counted) {
+		return counted
+	}
+	return recent
 }
 
 func (w *siteRun) recent(seconds int) map[string]Responses {
@@ -152,10 +183,11 @@ func (w *siteRun) recent(seconds int) map[string]Responses {
 func (w *siteRun) pass(seconds int) {
 	for range seconds {
 		shared := w.sharedErrors()
+		rate, shed := w.load()
 		for i, h := range w.all {
 			var added Responses
 			if w.now > h.ready {
-				added = draw(w.random, w.rate, max(shared, w.ownErrors(i)))
+				added = draw(w.random, rate, max(shared, shed, w.ownErrors(i)))
 				if h.candidate && i == w.victim {
 					added = w.withBurst(added, w.now-h.ready)
 				}
@@ -166,11 +198,26 @@ func (w *siteRun) pass(seconds int) {
 	}
 }
 
+// load returns the requests a second of each host that serves, and the share that it sheds.
+func (w *siteRun) load() (rate, shed float64) {
+	serving := 0
+	for _, h := range w.all {
+		serving += count(w.now > h.ready)
+	}
+	if w.full == 0 || serving == 0 {
+		return w.rate, 0
+	}
+
+	rate = w.rate * float64(w.hosts) / float64(serving)
+	capacity := w.rate / w.full
+	return rate, max(0, 1-capacity/rate)
+}
+
 // sharedErrors returns the share of requests that fail on all hosts.
 func (w *siteRun) sharedErrors() float64 {
 	leaks := func(h *siteHost) bool { return h.candidate && w.now > h.ready+w.leakTime }
 	switch {
-	case w.now >= w.moment && w.now < w.moment+w.away:
+	case w.page && w.now >= 0, w.now >= w.moment && w.now < w.moment+w.away:
 		return 1
 	case w.exhausts > 0 && slices.ContainsFunc(w.all, leaks):
 		return w.exhausts
@@ -218,6 +265,9 @@ func (w *siteRun) plan(recent map[string]Responses) (Rollout, Cluster) {
 	if w.watch > 0 {
 		options.Watch = new(api.Duration(time.Duration(w.watch) * time.Second))
 	}
+	if w.accepts {
+		options.MaxErrors = "100%"
+	}
 	var selected []Selected
 	for _, h := range w.all {
 		selected = append(selected, Selected{Name: h.name, Serves: 1})
@@ -226,6 +276,9 @@ func (w *siteRun) plan(recent map[string]Responses) (Rollout, Cluster) {
 	plan, _ := NewPlan(kind.Deploy, options, selected, recent)
 	if w.undo || w.oldPlan {
 		plan, _ = NewPlan(kind.Undo, options, selected, recent) // has no answer
+	}
+	if w.oldDriver {
+		plan.AcceptsAllErrors = false
 	}
 	plan.ID = "id"
 	plan.Version = 1
@@ -244,7 +297,7 @@ func (w *siteRun) plan(recent map[string]Responses) (Rollout, Cluster) {
 // job runs one deploy until its promotion, a pause, or the end of its rollback.
 func (w *siteRun) job(recent map[string]Responses) ending {
 	r, c := w.plan(recent)
-	e := ending{moment: w.moment}
+	e := ending{moment: w.moment - w.now}
 	var d Driver
 	counters := map[Counter]Responses{}
 	for second := range 2000 {
@@ -299,7 +352,7 @@ func (w *siteRun) beginInstalls(r Rollout, names []string, phase api.RolloutPhas
 		h := w.named[name]
 		h.candidate = phase == api.PhaseApplying
 		h.restarted = true
-		h.ready = w.now - 1 + installTime
+		h.ready = w.now - 1 + cmp.Or(w.install, installTime)
 		r.Reports[name] = Report{ID: r.Plan.ID, Phase: phase, Touched: true}
 		w.migrated = true
 		begun = true

@@ -3,6 +3,7 @@ package decide
 import (
 	"slices"
 
+	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/rollout/kind"
 )
 
@@ -24,6 +25,7 @@ type SmokeResult struct {
 	Status int    // of HTTP; 0 without an answer
 	Answer string // Status in words
 	Passes bool   // by the rules of the check
+	Loop   bool   // the redirects did not end
 }
 
 // ServerError reports whether the path has got 5xx or no answer.
@@ -59,14 +61,18 @@ type SmokeVerdict struct {
 	Forced  bool // only -force has turned a failure into the warning
 }
 
-// JudgeSmoke compares a result after the install with the time before. before may be nil.
-func (r Rollout) JudgeSmoke(before *Smoke, now SmokeResult) SmokeVerdict {
-	passedBefore := before != nil && slices.Contains(before.Passed, now.Path)
+// JudgeSmoke compares a result after the install with the report of the member from before.
+func (r Rollout) JudgeSmoke(before Report, now SmokeResult) SmokeVerdict {
+	passedBefore := before.Smoke != nil && slices.Contains(before.Smoke.Passed, now.Path)
+	// A host that was down had no result. Its errors count as new, unless the service as a whole failed.
+	aloneDown := before.Down && r.Plan.Start.answered() && r.Plan.Start.Health != api.DeployFailing
+	isNew := passedBefore || aloneDown && now.Status >= 500
+
 	undo := r.Plan.Kind() == kind.Undo
 	switch {
 	case now.Passes:
 		return SmokeVerdict{}
-	case !passedBefore:
+	case !isNew:
 		// The database may be down, and a release that repairs something else must still arrive.
 		return SmokeVerdict{Warning: now.String() + ", and did not pass before the install either"}
 	case undo && !now.ServerError():
@@ -75,8 +81,25 @@ func (r Rollout) JudgeSmoke(before *Smoke, now SmokeResult) SmokeVerdict {
 		return SmokeVerdict{Warning: "-force has accepted that " + now.String(), Forced: true}
 	case undo && r.overrides(HoldSmoke):
 		return SmokeVerdict{Warning: "a resume has accepted that " + now.String()}
+	case !passedBefore:
+		return SmokeVerdict{Failure: now.String() + " on a host that was down before; " +
+			"if the release is not the cause, use -force"}
 	}
-	return SmokeVerdict{Failure: now.String() + ", but passed before the install"}
+	return SmokeVerdict{Failure: now.String() + ", but passed before the install" + now.remedy()}
+}
+
+// remedy returns the way on for an answer that the release may intend, such as a login, or "".
+func (r SmokeResult) remedy() string {
+	const change = "with 'gossip service init -smoke', or use -force"
+	switch {
+	case r.Loop:
+		return "; the test keeps no cookies, so if a browser gets the page, choose a path without a redirect " + change
+	case r.Status/100 == 3:
+		return "; the test follows no redirect to another host name, so choose a path without a redirect " + change
+	case r.Status/100 == 4:
+		return "; if the release intends that, choose another path " + change
+	}
+	return ""
 }
 
 // failSmoke stops an undo whose smoke test has failed on a member, as if its requests had. It

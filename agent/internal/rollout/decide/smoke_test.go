@@ -40,9 +40,33 @@ func TestJudgeSmoke(t *testing.T) {
 		"undo, after a resume": {Rollout{Plan: undo.Plan, Order: resume}, 200, 500, false, "a resume"},
 	} {
 		before := NoteSmoke([]SmokeResult{result(tt.before)})
-		v := tt.rollout.JudgeSmoke(before, result(tt.now))
+		v := tt.rollout.JudgeSmoke(Report{Smoke: before}, result(tt.now))
 		rightWarning := strings.Contains(v.Warning, tt.warning) && (v.Warning == "") == (tt.warning == "")
 		if (v.Failure != "") != tt.fails || !rightWarning || v.Forced != (tt.warning == "-force") {
+			t.Errorf("%s: got %+v", name, v)
+		}
+	}
+}
+
+func TestJudgeSmokeOnAHostThatWasDown(t *testing.T) {
+	t.Parallel()
+	for name, tt := range map[string]struct {
+		health api.DeployHealth
+		force  bool
+		status int
+		fails  bool
+	}{
+		"healthy service":          {health: api.DeployHealthy, status: 500, fails: true},
+		"behind nginx":             {health: api.DeployHealthUnknown, status: 503, fails: true},
+		"failing service":          {health: api.DeployFailing, status: 500},
+		"undo, or a plan of 0.7.0": {status: 500},
+		"forced":                   {health: api.DeployHealthy, force: true, status: 500},
+		"path that never existed":  {health: api.DeployHealthy, status: 404},
+		"no answer":                {health: api.DeployHealthy},
+	} {
+		r := Rollout{Plan: &Plan{Options: api.RolloutOptions{Deploy: true, Force: tt.force}, Start: Start{Health: tt.health}}}
+		v := r.JudgeSmoke(Report{Down: true}, SmokeResult{Path: "/", Status: tt.status})
+		if (v.Failure != "") != tt.fails || (v.Warning != "") == tt.fails || v.Forced != tt.force {
 			t.Errorf("%s: got %+v", name, v)
 		}
 	}

@@ -129,7 +129,7 @@ func (r Rollout) Status(members []Member, lost string) api.Rollout {
 		Reason:         cmp.Or(p.Cause, p.Waits),
 		Driver:         r.Driver(),
 		Version:        plan.Version,
-		Options:        plan.Options,
+		Options:        plan.StatedOptions(),
 		MaxUnavailable: plan.Limit,
 		Undoes:         plan.Undoes,
 		Wave:           p.Wave,

@@ -1,6 +1,9 @@
 package decide
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // This file keeps the responses of a wave by the second, which shows how long errors last, and how
 // other members did at the same time.
@@ -20,6 +23,7 @@ type second struct {
 	updated   map[string]Responses
 	unchanged Responses
 	all       Responses // of both
+	memberOut bool      // the rollout kept a member out of traffic in some part of it
 }
 
 func (s *second) addUpdated(member string, r Responses) {
@@ -44,6 +48,7 @@ func (t *timeline) stamp(now time.Time) {
 	last := len(t.seconds) - 1
 	switch {
 	case last >= 0 && now.Sub(t.seconds[last].at) < time.Second: // from another load balancer
+		t.seconds[last].memberOut = t.seconds[last].memberOut || added.memberOut
 		t.seconds[last].addUnchanged(added.unchanged)
 		for member, r := range added.updated {
 			t.seconds[last].addUpdated(member, r)
@@ -73,15 +78,21 @@ type series []point
 type point struct {
 	at          time.Time
 	own, others Responses
+	memberOut   bool
 }
 
 func (t *timeline) of(members []string) series {
 	list := make(series, len(t.seconds))
 	for i, s := range t.seconds {
 		own := sum(s.updated, members)
-		list[i] = point{s.at, own, s.all.minus(own)}
+		list[i] = point{s.at, own, s.all.minus(own), s.memberOut}
 	}
 	return list
+}
+
+// withAllMembers returns the seconds in which the rollout kept no member out of traffic.
+func (list series) withAllMembers() series {
+	return slices.DeleteFunc(slices.Clone(list), func(p point) bool { return p.memberOut })
 }
 
 func (list series) total() Responses { return list.since(time.Time{}) }

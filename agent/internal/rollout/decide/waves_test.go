@@ -40,6 +40,7 @@ func TestArrange(t *testing.T) {
 		{api.RolloutOptions{OnFailure: "ignore"}, twelve, "invalid on-failure"},
 		{api.RolloutOptions{PauseAfter: 4}, twelve, "the last one is 3"},
 		{api.RolloutOptions{MaxErrors: "5"}, twelve, "invalid max-errors"},
+		{api.RolloutOptions{MaxErrors: "100.1%"}, twelve, "invalid max-errors"},
 		{api.RolloutOptions{MaxErrors: "NaN%"}, twelve, "invalid max-errors"},
 		{api.RolloutOptions{Timeout: -1}, twelve, "invalid timeout"},
 		{api.RolloutOptions{NoDrain: true, Drain: new(api.Duration(1))}, twelve, "exclude each other"},

@@ -154,7 +154,7 @@ var table = []row{
 	},
 	{
 		Smoke, traffic,
-		"a path of the smoke test worked before the install, and fails now",
+		"a path of the smoke test worked before the install and fails now, or gets 5xx on a host that was down",
 		"repair the release, or change the -smoke of the host",
 	},
 

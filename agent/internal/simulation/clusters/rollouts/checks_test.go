@@ -172,3 +172,16 @@ func TestWorseRunIsRepeatedWithoutAThreshold(t *testing.T) {
 		}
 	}
 }
+
+func TestDeployPrintsNoErrorPage(t *testing.T) {
+	withDeploys(t, 2, func(t *testing.T, f *fleet) {
+		f.change(1, func(s *server) { s.release = "500-page" })
+		f.serves(0, 0)
+		status := f.deploys(0)
+		j := f.job(0, "500-page")
+		r := j.fails("500 Internal Server Error")
+		if text := fmt.Sprint(status, j.err, *r.Rollout, r.Hosts); strings.Contains(text, "Oops") {
+			t.Errorf("got %s", text)
+		}
+	})
+}

@@ -224,6 +224,9 @@ func (s *server) healthy() bool {
 func (f *fleet) probe(s *server) (status service.Status) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	if s.release == "crashed" {
+		return service.Critical
+	}
 	if status = service.Passing; len(s.blips) > 0 {
 		status, s.blips = s.blips[0], s.blips[1:]
 	}
@@ -279,6 +282,9 @@ func (f *fleet) check(ctx context.Context, s *server, a *agent.Agent) {
 	for ctx.Err() == nil {
 		req := api.CheckUpdateRequest{ID: "service:web", Status: service.Critical, Output: "500 Internal Server Error"}
 		f.mu.Lock()
+		if s.release == "500-page" {
+			req.Output += " Output: <!doctype html><title>Oops</title>"
+		}
 		if s.healthy() {
 			req.Status, req.Output = service.Passing, ""
 		}

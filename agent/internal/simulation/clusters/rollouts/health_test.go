@@ -122,3 +122,58 @@ func TestOnlyWorkingHostGoesLast(t *testing.T) {
 		f.ran("flaky,v1", "flaky,v1")
 	})
 }
+
+func acceptingAllErrors(r *client.DeployRequest) { r.Options.MaxErrors = "100%" }
+
+func TestDeployBehindAMaintenancePage(t *testing.T) {
+	withDeploys(t, 3, func(t *testing.T, f *fleet) {
+		var failing uint64
+		f.countRequests(func(*server) uint64 { return failing })
+		f.change(0, func(*server) { failing = 10 })
+
+		if r := f.job(1, "v2", defaultWatch).succeeds().Rollout; r.Health != api.DeployFailing {
+			t.Errorf("got %+v", r)
+		}
+		f.ran("v2", "v2", "v2")
+	})
+}
+
+func TestShortBurstAtTheStartExcusesNoRelease(t *testing.T) {
+	withDeploys(t, 3, func(t *testing.T, f *fleet) {
+		var burstEnds time.Time
+		f.countRequests(func(s *server) uint64 {
+			if time.Now().Before(burstEnds) || s.release == "bad" {
+				return 10
+			}
+			return 0
+		})
+		f.change(0, func(*server) { burstEnds = time.Now().Add(2 * time.Second) })
+
+		if r := f.job(1, "bad", defaultWatch).fails("web0 failed").Rollout; r.Health != api.DeployHealthy {
+			t.Errorf("got %+v", r)
+		}
+	})
+}
+
+func TestDeployThatAcceptsAllErrors(t *testing.T) {
+	withDeploys(t, 3, func(t *testing.T, f *fleet) {
+		r := f.job(1, "v2", acceptingAllErrors).succeeds().Rollout
+		if r.Options.MaxErrors != "100%" || len(r.Warnings) > 0 {
+			t.Errorf("without a load balancer: got %+v", r)
+		}
+
+		// The two releases fail all requests while both run.
+		f.countRequests(func(*server) uint64 {
+			if slices.ContainsFunc(f.hosts, func(s *server) bool { return s.release != f.hosts[0].release }) {
+				return 10
+			}
+			return 0
+		})
+		f.job(1, "v3", defaultWatch).fails("use -max-errors 100%")
+		f.job(1, "v3", defaultWatch, acceptingAllErrors).succeeds()
+
+		// The checks still count.
+		f.job(1, "500", acceptingAllErrors).fails("web keeps v3")
+		f.endsWith("v3")
+	})
+}

@@ -107,7 +107,7 @@ func TestCommandsThatGiveUpLeaveTheMigration(t *testing.T) {
 		m.awaitReport()
 		f.job(1, "", undoing).fails("has not ended")
 		f.job(1, "", restarting).fails("has not ended")
-		f.job(1, "v3", m.files, withTimeout(5)).fails("still runs a migration")
+		f.job(1, "v3", m.files, withTimeout(5)).fails("'gossip rollout abort " + f.deploys(1).Unfinished().ID + "'")
 		m.completes()
 		m.first.succeeds()
 		f.endsWith("v2")

@@ -24,6 +24,7 @@ const smokeFailure = "failed: the smoke test of /products gets 500 Internal Serv
 type site struct {
 	*fleet
 	status   func(*server) int // of /products; with 0, the request hangs
+	location string            // of its redirects
 	requests int
 	exposed  []string // the hosts that had traffic while that page failed
 }
@@ -63,7 +64,7 @@ func (s *site) addHost(disk bool) {
 
 func (s *site) setPaths(i int, paths string) {
 	definition := fmt.Appendf(nil, `{"name":"web","port":80,"meta":{"gossip-smoke":%q},
-		"check":{"http":"/health","interval":"2s","header":{"Host":["shop.test"]}}}`, paths)
+		"check":{"http":"/health","interval":"2s","redirects":"local","header":{"Host":["shop.test"]}}}`, paths)
 	_, err := s.hosts[i].agent.ServiceRegister(s.t.Context(), api.ServiceRegisterRequest{Definition: definition})
 	s.must(err)
 }
@@ -94,6 +95,7 @@ func (s *site) servePage(ctx context.Context, host *server, conn net.Conn) {
 	s.mu.Lock()
 	s.requests++
 	status := s.status(host)
+	location := s.location
 	s.mu.Unlock()
 	switch {
 	case req.Host != "shop.test":
@@ -104,7 +106,7 @@ func (s *site) servePage(ctx context.Context, host *server, conn net.Conn) {
 		<-ctx.Done()
 		return
 	}
-	fmt.Fprintf(conn, "HTTP/1.0 %d hunter2\r\n\r\nhunter2", status)
+	fmt.Fprintf(conn, "HTTP/1.0 %d hunter2\r\nLocation: %s\r\n\r\nhunter2", status, location)
 }
 
 // watchTraffic stands for a load balancer on one host.
@@ -184,6 +186,54 @@ func TestSmokeStopsADeploy(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestSmokeNamesTheWayOn(t *testing.T) {
+	for title, tt := range map[string]struct {
+		status   int
+		location string
+		want     string
+	}{
+		"login":       {http.StatusUnauthorized, "", "if the release intends that, choose another path"},
+		"public name": {http.StatusMovedPermanently, "https://shop.test/products/", "choose a path without a redirect"},
+		"loop":        {http.StatusFound, "/products", "gets a loop of redirects"},
+	} {
+		t.Run(title, func(t *testing.T) {
+			withSite(t, 2, false, func(_ *testing.T, s *site) {
+				s.change(0, func(*server) { s.location = tt.location })
+				s.answers("v2", tt.status)
+				s.job(1, "v2").fails(tt.want)
+				s.job(1, "v2", forcing).succeeds()
+			})
+		})
+	}
+}
+
+func TestSmokeStopsADeployOnACrashedHost(t *testing.T) {
+	withSite(t, 2, false, func(_ *testing.T, s *site) {
+		s.change(0, func(host *server) { host.release = "crashed" }) // until its next install
+		s.serves(1, 1)
+		s.job(1, "bad").fails("web keeps v1: web0 failed: the smoke test")
+		s.unharmed("bad,v1", "")
+	})
+}
+
+func TestSmokeAdmitsAFixIfAllHostsHaveCrashed(t *testing.T) {
+	withSite(t, 2, false, func(_ *testing.T, s *site) {
+		s.answersIf(500, func(*server) bool { return true })
+		for i := range s.hosts {
+			s.change(i, func(host *server) { host.release = "crashed" })
+		}
+		s.serves(1)
+		s.warns(s.job(1, "v2").succeeds(), "did not pass before")
+	})
+}
+
+func TestSmokeStopsADeployThatAcceptsAllErrors(t *testing.T) {
+	withSite(t, 2, false, func(_ *testing.T, s *site) {
+		s.job(1, "bad", acceptingAllErrors).fails(smokeFailure)
+		s.unharmed("bad,v1", "")
+	})
 }
 
 func TestSmokeReturnsTheHostOfAPausedDeploy(t *testing.T) {
