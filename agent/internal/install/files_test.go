@@ -101,6 +101,21 @@ func TestWithdrawnFiles(t *testing.T) {
 	})
 }
 
+func TestRetiredNameIsUsedWithoutFiles(t *testing.T) {
+	withKey(t, func(h keyedHost) {
+		h.Project = "web"
+		must(h.t, os.Remove(h.Compose))
+		h.all = nil
+		h.want(h.send(protocol.ForDeploy, h.seal("a"), "a"), "[]")
+		must(h.t, errors.Join(h.Forget(h.t.Context()), h.SetKeys(h.t.Context(), nil)))
+
+		journal := h.path(journalFile)
+		h.want(strings.Contains(h.do(protocol.ForDeploy, "v2", "b"), "delete "+journal), "true")
+		must(h.t, os.Remove(journal))
+		h.want(h.do(protocol.ForDeploy, "v2", "c"), "[]")
+	})
+}
+
 func TestSidecarFollowsASharedPassword(t *testing.T) {
 	withKey(t, func(h keyedHost) {
 		h.want(h.send(protocol.ForDeploy, h.seal("a"), "a"), "[]")

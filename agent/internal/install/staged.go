@@ -101,7 +101,7 @@ func (r *replacement) readStaged(ctx context.Context, in Installer) (err error) 
 	}
 	for _, file := range in.composeFiles() {
 		if _, err := os.Stat(system.place + file); err != nil {
-			return public(fmt.Errorf("neither the release nor the host has %s", file))
+			return public(in.missingFile(file))
 		}
 	}
 
@@ -124,6 +124,16 @@ func (r *replacement) readStaged(ctx context.Context, in Installer) (err error) 
 	r.Installer = in
 	r.compose = r.compose.At(in.System, in.projectFiles())
 	return nil
+}
+
+// missingFile returns the error for a Compose file that the folder would lack after the change.
+func (in Installer) missingFile(file string) error {
+	if _, err := os.Stat(file); err != nil {
+		return fmt.Errorf("neither the release nor the host has %s", file)
+	}
+	return fmt.Errorf("the release lacks %s, and the file on the host belongs to an earlier release; "+
+		"add it with -files, or delete %s on the host to keep the present files as its own",
+		file, in.path(journalFile))
 }
 
 // pinProject records the name of a project that 0.5.0 has set up. With another "name:", a release
