@@ -13,11 +13,15 @@ import (
 // A checkout on Windows has no executable bits, and git may end its lines with CRLF. The files are
 // not corrected, because their ID would change, and Terraform would then deploy them again.
 func ScriptWarnings(files []File, system string) (warnings []string) {
-	var notExecutable, withCRLF []string
+	var notExecutable, withCRLF, withMark []string
 	for _, f := range files {
 		firstLine, _, _ := bytes.Cut(f.Data, []byte("\n"))
+		firstLine, hasMark := bytes.CutPrefix(firstLine, []byte("\uFEFF"))
 		if !namesInterpreter(firstLine) {
 			continue
+		}
+		if hasMark {
+			withMark = append(withMark, f.Name)
 		}
 		if !f.Executable {
 			notExecutable = append(notExecutable, f.Name)
@@ -28,6 +32,7 @@ func ScriptWarnings(files []File, system string) (warnings []string) {
 	}
 	slices.Sort(notExecutable)
 	slices.Sort(withCRLF)
+	slices.Sort(withMark)
 
 	if len(notExecutable) > 0 {
 		remedy := "if a host starts them directly, run 'chmod +x' on them"
@@ -40,6 +45,10 @@ func ScriptWarnings(files []File, system string) (warnings []string) {
 	if len(withCRLF) > 0 {
 		warnings = append(warnings, "these scripts have Windows line endings (CRLF), which can break them on Linux: "+
 			phrase.Some(withCRLF)+"; save them with LF, and add '* text=auto eol=lf' to .gitattributes")
+	}
+	if len(withMark) > 0 {
+		warnings = append(warnings, "these scripts begin with a byte order mark, which hides their interpreter: "+
+			phrase.Some(withMark)+"; save them as UTF-8 without that mark")
 	}
 	return warnings
 }

@@ -19,6 +19,8 @@ func TestScriptWarnings(t *testing.T) {
 		{"the same checkout in WSL", "linux", "#!/bin/sh\r\n", true, []string{"bin/start; save them with LF"}},
 		{"CRLF in the data of a script", "linux", "#!/bin/sh\necho 'a\r\n'", true, nil},
 		{"a configuration file", "windows", "#!ipxe\r\n#!/bin/sh\r\n", false, nil},
+		{"a byte order mark", "linux", "\uFEFF#!/bin/sh\r\n", true, []string{"CRLF", "byte order mark"}},
+		{"a mark in another file", "linux", "\uFEFFname = 1\n", false, nil},
 		{"an empty file", "windows", "", false, nil},
 	} {
 		got := ScriptWarnings([]File{{Name: "bin/start", Executable: tc.executable, Data: []byte(tc.text)}}, tc.system)
