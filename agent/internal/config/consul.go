@@ -32,6 +32,8 @@ type consulFiles struct {
 	shared []string       // keys of consulShared
 	token  string         // file and line of the first definition with a token
 	notes  []string       // warnings that hold even if the files have errors
+
+	dataDirFile string // the last file that sets data_dir
 }
 
 // collect examines a top-level entry of a file that may have been written for Consul. If only Consul
@@ -44,6 +46,9 @@ func (f *consulFiles) collect(file string, e entry, errs *Errors) bool {
 	// check with a token is.
 	if slices.Contains(strings.Fields(consulShared), key) && !slices.Contains(f.shared, key) {
 		f.shared = append(f.shared, key)
+	}
+	if key == "data_dir" {
+		f.dataDirFile = file
 	}
 	if f.token == "" && isDefinition(key) && hasToken(e.value) {
 		f.token = fmt.Sprintf("'%s' line %d", file, e.line)
@@ -159,7 +164,6 @@ func (l *loader) applyConsul() {
 		}
 	}
 	l.checkConsulSeeds()
-	l.noteConsulDefaults()
 }
 
 // translateKeys translates each collected key of Consul into a setting, or records why the key is not
@@ -388,13 +392,20 @@ func (l *loader) checkConsulSeeds() {
 }
 
 // noteConsulDefaults warns a user of Consul's files about what no translated key shows: keys that
-// both programs have, and defaults in which gossip differs from Consul.
+// both programs have, and defaults in which gossip differs from Consul. Call it after the flags.
 func (l *loader) noteConsulDefaults() {
+	if len(l.consul.values) == 0 {
+		return
+	}
+
 	if shared := l.consul.shared; len(shared) > 0 {
 		l.note("these keys of Consul are read under the same name: %s",
 			strings.Join(slices.Sorted(slices.Values(shared)), ", "))
 	}
-	if origin := l.origins["data_dir"]; origin != "" {
+	besideConsulKeys := slices.ContainsFunc(l.consul.values, func(v *consulValue) bool {
+		return v.file == l.consul.dataDirFile
+	})
+	if origin := l.origins["data_dir"]; origin != "" && besideConsulKeys {
 		l.note("%s: the agent reads none of Consul's data in data_dir, and needs the right to write there", origin)
 	}
 	if origin := l.origins["protocol"]; origin != "" {

@@ -181,3 +181,24 @@ func TestConsulAdviceNamesSettings(t *testing.T) {
 		}
 	}
 }
+
+func TestInvitedAgentGetsNoFalseWarningOfConsul(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	for name, text := range map[string]string{"00-cluster.hcl": `data_dir = "data"`, "consul.hcl": "server = false"} {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	fs := flag.NewFlagSet("", flag.ContinueOnError)
+	src := Flags(fs, nil)
+	if err := fs.Parse([]string{"-config-dir", dir, "-invitation-file", "invitation"}); err != nil {
+		t.Fatal(err)
+	}
+
+	_, _, warnings, err := src.Load()
+	got := strings.Join(warnings, "\n")
+	if err != nil || strings.Contains(got, "encryption key") || strings.Contains(got, "Consul's data") {
+		t.Errorf("got %v, and the warnings %q", err, got)
+	}
+}

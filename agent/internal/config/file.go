@@ -26,6 +26,7 @@ const maxValues = 250_000
 func Load(c *Config, paths ...string) error {
 	l := newLoader(c.Clone())
 	l.load(paths)
+	l.noteConsulDefaults()
 	if len(l.errs) == 0 {
 		*c = l.cfg
 	}

@@ -71,6 +71,7 @@ func (src *Source) load() *loader {
 	for _, set := range src.flags {
 		set(l)
 	}
+	l.noteConsulDefaults()
 	return l
 }
 
