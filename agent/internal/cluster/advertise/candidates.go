@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"regexp"
 	"slices"
+	"strings"
 )
 
 // isResolverLink reports whether an address is that of the link that forwards a zone of
@@ -64,7 +65,13 @@ func Templates() (map[netip.Addr]string, error) {
 // the first address, because further ones may be floating addresses, which move between hosts. A
 // /32 may be a floating address too, and comes first if it was added before the lease of DHCP. So
 // it is chosen only if the interface has no other address.
+//
+// The address is invalid for a tunnel of macOS, which numbers these anew at each boot.
 func template(name string, addrs []net.Addr) (own netip.Addr, text string) {
+	if strings.HasPrefix(name, "utun") {
+		return netip.Addr{}, ""
+	}
+
 	filter := ""
 	for _, addr := range addrs {
 		prefix, _ := netip.ParsePrefix(addr.String())

@@ -30,3 +30,13 @@ func TestTemplateSkipsFloatingAddresses(t *testing.T) {
 		}
 	}
 }
+
+func TestTunnelOfMacOSHasNoTemplate(t *testing.T) {
+	t.Parallel()
+	addrs := []net.Addr{&net.IPNet{IP: net.IPv4(100, 64, 0, 5), Mask: net.CIDRMask(32, 32)}}
+	for name, want := range map[string]bool{"utun4": false, "wg0": true, "tun0": true} {
+		if own, _ := template(name, addrs); own.IsValid() != want {
+			t.Errorf("%s: got %v", name, own)
+		}
+	}
+}
