@@ -13,8 +13,11 @@ func (s Session) Requests(ctx context.Context, req api.RequestsRequest) (api.Req
 		return api.RequestsResponse{}, err
 	}
 	resp := s.b.cfg.Balancers.Requests(ctx, req.Service)
-	// The reason can name other services, so a caller with a scope does not get it.
-	if resp.Balanced && resp.Uncounted != "" && !s.sees(access.Diagnoses, "") {
+
+	// The reason and the problems can name other services, so a caller with a scope does not get them.
+	if s.sees(access.Diagnoses, "") {
+		resp.Problems = s.b.cfg.Balancers.ProblemsOf(req.Service, s.b.hasFailoverRule)
+	} else if resp.Balanced && resp.Uncounted != "" {
 		resp.Uncounted = "a load balancer does not count them; " + hiddenDetails
 	}
 	return resp, nil

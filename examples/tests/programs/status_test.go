@@ -8,6 +8,7 @@ import (
 	"os"
 	"regexp"
 	"slices"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -61,6 +62,9 @@ func TestStatusOfAnotherHostNamesTheLoadBalancer(t *testing.T) {
 			expect(0)
 			repair := c.breaks(ctx, t, s, f)
 			expect(1, "fault +load balancer on lb: "+c.haproxy, "fault +load balancer on lb: "+c.nginx)
+			if why := must(f.Hosts[0].Command(ctx, "why", "-service", "web"))(t); !strings.Contains(why.Stdout, c.haproxy[:20]) {
+				t.Errorf("why lacks the problem of the load balancer: %+v", why)
+			}
 			repair()
 			expect(0)
 		})

@@ -125,6 +125,9 @@ func readStatus(ctx context.Context, cfg client.Config, limit time.Duration) (f 
 			defer func() { _ = rest.shared.Close() }()
 		}
 		f.readRest(ctx, rest)
+		if cfg.Addr == api.DefaultAddr {
+			f.doctor.value.Local = append(f.doctor.value.Local, examineResolver(ctx, f.stats)...)
+		}
 		return nil
 	})
 	return f, err

@@ -27,6 +27,7 @@ func explainRequests(ctx context.Context, cl *client.Client, name string) (r req
 	if errors.Is(err, client.ErrUnsupported) {
 		return r, nil
 	}
+	r.Warnings = append(r.Warnings, resp.Problems...)
 	if resp.Balanced {
 		r.Requests = &resp
 	}

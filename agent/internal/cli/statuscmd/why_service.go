@@ -24,7 +24,7 @@ type serviceReport struct {
 	Distrust  string                   `json:"distrust,omitempty"` // why the list may be wrong
 	Failover  *api.Failover            `json:"failover,omitempty"` // nil while the clients stay in this site
 	Instances []describe.MemberService `json:"instances"`
-	Warnings  []string                 `json:"warnings,omitempty"` // about addresses
+	Warnings  []string                 `json:"warnings,omitempty"` // about addresses and load balancers
 	// InvalidTags describes the tags of live members that fail to publish the service.
 	InvalidTags []string `json:"invalid_tags,omitempty"`
 }

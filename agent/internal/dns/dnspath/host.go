@@ -13,6 +13,8 @@ import (
 	"runtime"
 	"slices"
 	"strings"
+
+	"github.com/gossip/gossip/dnsserver/dnsclient"
 )
 
 // maxResolvers is how many nameserver lines of resolv.conf are used (resolv.conf(5)).
@@ -66,6 +68,28 @@ func GlobalServers(ctx context.Context) []string {
 		return nil
 	}
 	return parseGlobal(out)
+}
+
+// LinkServers returns the servers that systemd-resolved asks on a network link, as host:port. It
+// returns nil if the host lacks that link.
+func LinkServers(ctx context.Context, link string) (servers []string) {
+	if _, err := net.InterfaceByName(link); err != nil {
+		return nil
+	}
+	out, _ := exec.CommandContext(ctx, "resolvectl", "dns", "--", link).Output() // empty after an error
+	_, list, _ := strings.Cut(string(out), ": ")
+	for server := range strings.FieldsSeq(list) {
+		if addr, err := parseResolvedServer(server); err == nil {
+			servers = append(servers, addr.String())
+		}
+	}
+	return servers
+}
+
+// HasZone reports whether a server answers for a zone, even if only with SERVFAIL.
+func HasZone(ctx context.Context, server, zone string) bool {
+	answer, err := dnsclient.Lookup(ctx, server, zone, "SOA")
+	return err == nil && answer.Rcode != "REFUSED"
 }
 
 // parseGlobal reads the output of 'resolvectl dns': a line "Global: SERVER ..." and one "Link N

@@ -165,11 +165,17 @@ func systemdResolved(v values) string {
 	return resolvedLinkUnit(v)
 }
 
+// Link returns the name of the network link through which systemd-resolved forwards a zone.
+func Link(zone string) string {
+	id := strings.ReplaceAll(strings.TrimSuffix(zone, "."), ".", "-")
+	return strings.TrimRight(id[:min(len(id), maxLinkName)], "-")
+}
+
 // resolvedLinkUnit returns a systemd unit that creates a network link, and makes systemd-resolved
 // send only the queries for the zone to the agents on this host.
 func resolvedLinkUnit(v values) string {
 	var b strings.Builder
-	link := strings.TrimRight(v.id[:min(len(v.id), maxLinkName)], "-")
+	link := Link(v.name)
 	fmt.Fprintf(&b, "# /etc/systemd/system/%s-dns.service (systemd 246 or later); "+
 		"then: systemctl enable --now %[1]s-dns\n", v.id)
 	if len(v.Anchor) > 0 {

@@ -25,6 +25,7 @@ var InStatus = append([]string{
 
 	DNSDown, DNSWaiting, DNSRefusesClients, RecursorsFailing, DNSNames, DNSUpdateFailing,
 	DNSUpdateRejected, DNSUpdateForeign, DNSUpdateNoTransfer, DNSNegativeTTL, DNSSecondaryBehind,
+	ResolverMisconfigured,
 
 	Other,
 }, ofBalancers...)
@@ -49,7 +50,7 @@ var OutsideStatus = []string{
 
 	// gossip dns check
 	DNSWrongZone, DNSOtherServer, DNSWithoutTCP, NameUnknown, AnswerTooLarge, ResolverDown,
-	ResolverMisconfigured, ResolverValidates, ResolverFailing, LookupFailing,
+	ResolverValidates, ResolverFailing, LookupFailing,
 
 	// A note of gossip-lbsync, which is no warning.
 	"balancer-on-hold",

@@ -106,6 +106,28 @@ func (b *Balancers) States(hasRule func(service string) bool) []State {
 	return list
 }
 
+// ProblemsOf describes the warnings and faults of load balancers that concern a service, apart from
+// failed requests. hasRule is as for States.
+func (b *Balancers) ProblemsOf(service string, hasRule func(service string) bool) (texts []string) {
+	service = b.spelling(service)
+	for _, s := range b.States(hasRule) {
+		for _, p := range s.Problems {
+			affected := p.Services
+			if len(affected) == 0 {
+				affected = s.Services
+			}
+			if p.Level != api.LevelOK && !ofRequests(p) && slices.Contains(affected, service) {
+				texts = append(texts, problemText(s.Node, p))
+			}
+		}
+	}
+	return texts
+}
+
+func problemText(node string, p api.BalancerProblem) string {
+	return fmt.Sprintf("load balancer on %s: %s", node, p.Text)
+}
+
 // withHost returns a problem with a remedy for the user of another host.
 func withHost(p api.BalancerProblem, node string) api.BalancerProblem {
 	if p.Remedy != "" && !ofRequests(p) {
@@ -124,7 +146,7 @@ func (b *Balancers) Examine(ctx context.Context, hasRule func(service string) bo
 			Check:  Check,
 			Level:  p.Level,
 			Code:   p.Code,
-			Text:   fmt.Sprintf("load balancer on %s: %s", node, p.Text),
+			Text:   problemText(node, p),
 			Remedy: p.Remedy,
 		}
 		if len(p.Services) == 1 {
