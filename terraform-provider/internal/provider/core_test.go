@@ -108,11 +108,16 @@ func (c *core) decode(s served, value *tfprotov6.DynamicValue) tftypes.Value {
 // failed stores warnings and returns errors.
 func (c *core) failed(diagnostics []*tfprotov6.Diagnostic, errs *strings.Builder) bool {
 	bad := false
+	titles := map[string]bool{}
 	for _, d := range diagnostics {
 		if d.Severity == tfprotov6.DiagnosticSeverityError {
 			bad = true
 			errs.WriteString(d.Summary + ": " + d.Detail + "\n")
 		} else {
+			if titles[d.Summary] {
+				c.t.Errorf("Terraform would hide the second warning %q", d.Summary)
+			}
+			titles[d.Summary] = true
 			c.warnings.WriteString(d.Summary + ": " + d.Detail + "\n")
 		}
 	}

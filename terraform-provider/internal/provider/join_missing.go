@@ -22,7 +22,8 @@ import (
 // joinPause is the pause between two attempts to join the peers that are still missing.
 const joinPause = time.Second
 
-const adviceRequireAll = "To wait for all peers, and to join missing ones again, use gossip_join with `require_all = true`."
+const adviceRequireAll = "If a machine is gone for good, remove it from `peers`. To wait for machines that still " +
+	"boot, and to join missing ones again, use gossip_join with `require_all = true`."
 
 // warnUnreached names the peers that a join has not reached.
 func warnUnreached(results []session.PeerResult, advice string, diags *diag.Diagnostics) {

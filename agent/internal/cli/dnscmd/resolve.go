@@ -113,8 +113,7 @@ func emptyAnswerError(name, qtype, server string, answer dnsclient.Answer) error
 	case len(answer.Records) > 0:
 		return nil
 	case answer.Rcode == "NXDOMAIN":
-		return fmt.Errorf("%s does not exist (NXDOMAIN)%s; names are NODE.node or SERVICE.service, see 'gossip members'",
-			name, reason)
+		return fmt.Errorf("%s does not exist (NXDOMAIN)%s; %s", name, reason, missingNameHint(name))
 	case answer.Rcode == "NOERROR":
 		return fmt.Errorf("%s exists but has no %s record%s", name, qtype, reason)
 	case answer.Rcode == "REFUSED":
@@ -122,4 +121,15 @@ func emptyAnswerError(name, qtype, server string, answer dnsclient.Answer) error
 			name, server, reason)
 	}
 	return fmt.Errorf("the DNS server at %s cannot answer for %s (%s)%s", server, name, answer.Rcode, reason)
+}
+
+// missingNameHint returns the advice for a name that does not exist. In TAG.SERVICE.service, users
+// often give the value of a member's tag, which needs its key.
+func missingNameHint(name string) string {
+	labels := strings.Split(strings.ToLower(name), ".")
+	if slices.Index(labels, "service") != 2 || strings.HasPrefix(name, "_") {
+		return "names are NODE.node or SERVICE.service, see 'gossip members'"
+	}
+	return fmt.Sprintf("that name needs an instance with the tag %[1]s; for a member's tag such as env=%[1]s, "+
+		"use %[1]s.env.%[2]s.service, and see 'gossip members'", labels[0], labels[1])
 }

@@ -1,6 +1,7 @@
 package dnscmd
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/gossip/gossip/dnsserver/dnsclient"
@@ -28,6 +29,20 @@ func TestResolveNames(t *testing.T) {
 	} {
 		if err := emptyAnswerError("n.", "A", "s:1", a); err == nil || err.Error() != want {
 			t.Errorf(" got %v\nwant %s", err, want)
+		}
+	}
+}
+
+func TestHintForTheValueOfATag(t *testing.T) {
+	t.Parallel()
+	for name, want := range map[string]bool{
+		"qa.web.service.gossip.":     true,
+		"web.service.gossip.":        false,
+		"qa.env.web.service.gossip.": false,
+		"_web._tcp.service.gossip.":  false,
+	} {
+		if got := missingNameHint(name); strings.Contains(got, "use qa.env.web.service") != want {
+			t.Errorf("%s: got %q", name, got)
 		}
 	}
 }

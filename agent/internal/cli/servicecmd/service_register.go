@@ -22,7 +22,8 @@ func serviceRegisterCommand() *cli.Command {
 		Args:     "[options] [file|-]",
 		Synopsis: "Register a service",
 		Help: `Register a service with this agent, from options or from a file in the format of configuration
-files (HCL or JSON). The registration survives a restart of the agent.
+files. A file whose name ends in .hcl is read as HCL. Other files, and - for standard input, must be
+JSON. The registration survives a restart of the agent.
 
 If a registered service has the same ID, it is replaced. To change a service of a configuration
 file, edit that file.

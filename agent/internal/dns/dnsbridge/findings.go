@@ -51,7 +51,8 @@ func examineCopies(cfg config.Replication, s update.Stats, behind []string) []ap
 	if len(behind) > 0 {
 		found = append(found, warning(codes.DNSSecondaryBehind,
 			"a secondary DNS server lacks changes: "+behind[0]+andMore(len(behind)),
-			"look into its log, and compare its address and key with dns_transfer and dns_notify"))
+			"look into its log, and compare its address and key with dns_transfer and dns_notify; "+
+				"a Knot that signs the zone needs `serial-policy: unixtime`"))
 	}
 	if s.Foreign > 0 {
 		found = append(found, warning(codes.DNSUpdateForeign,
