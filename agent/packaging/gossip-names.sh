@@ -14,6 +14,8 @@ self=gossip-names.service
 # is ignored if the agent defines a service of that name.
 has_tag_service() {
 	for name in $(timeout 5 gossip tags ls | sed -n -e 's/^role=//p' -e 's/^svc:\([^=]*\)=.*/\1/p'); do
+		# The tag svc:gossip only lets Prometheus find the agent, which serves it to the end.
+		[ "$name" != gossip ] || continue
 		if [ -z "$(timeout 5 gossip service ls -- "$name" 2>/dev/null)" ]; then
 			echo "gossip: warning: names end early at a shutdown, because the service $name is only a tag;" \
 				"define it with 'gossip service init'" >&2

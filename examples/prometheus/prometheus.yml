@@ -5,7 +5,7 @@ global:
 rule_files: [alerts.yml]
 
 scrape_configs:
-  # Every agent with the tag svc:gossip=8500. The agent on this host knows them all.
+  # Every agent that publishes the service gossip. The agent on this host knows them all.
   - job_name: gossip
     http_sd_configs:
       - url: http://127.0.0.1:8500/v1/gossip/targets?service=gossip

@@ -41,8 +41,25 @@ WantedBy=multi-user.target
 END
 sudo systemctl enable --now lookups`
 
-const mockVPN = `printf '[Service]\nExecStart=sleep infinity\n' | sudo tee /etc/systemd/system/wg-quick@.service
-sudo systemctl add-wants multi-user.target wg-quick@mesh; sudo systemctl start wg-quick@mesh`
+// mockVPN has the order of Debian's unit. From each boot on, the cluster is reached only through it.
+const mockVPN = `sudo tee /lib/systemd/system/wg-quick@.service <<END
+[Unit]
+After=network-online.target nss-lookup.target
+Wants=network-online.target nss-lookup.target
+[Service]
+Type=oneshot
+RemainAfterExit=yes
+ExecStart=-nft delete table inet tunnel
+END
+sudo tee /etc/systemd/system/no-tunnel.service <<END
+[Unit]
+Before=gossip.service wg-quick@mesh.service
+[Service]
+Type=oneshot
+ExecStart=nft 'add table inet tunnel; add chain inet tunnel in { type filter hook input priority 0; }; \\
+  add rule inet tunnel in iifname eth0 th sport 7946 drop; add rule inet tunnel in iifname eth0 th dport 7946 drop'
+END
+sudo systemctl add-wants multi-user.target wg-quick@mesh no-tunnel; sudo systemctl start wg-quick@mesh`
 
 func TestNames(t *testing.T) { runJourney(t, (*cluster).namesJourney, beforeHeldNames) }
 
@@ -57,6 +74,8 @@ func (c *cluster) namesJourney() {
 	for _, next := range []step{
 		{"before the upgrade", c.namesEndEarly},
 		{"after the upgrade", c.namesOutlastServices},
+		{"VPN", c.bootThroughVPN},
+		{"moved port", c.movedDNSPort},
 		{"only tags", c.agentOfTagsStopsAtOnce},
 		{"agent after Docker", c.agentAfterDocker},
 		{"local DNS server", c.localDNSServer},
@@ -147,14 +166,43 @@ func (c *cluster) namesOutlastServices() {
 	c.installVersion(packageVersions(c.T, tutorial)[0], allHosts...)
 	c.await(web2, docker, before)
 	c.run(web2, "gossip dns check 2>&1 | { ! grep warning; }")
-	c.run(web2, "sudo gossip tags set role=web\n"+mockVPN) // the defined service hides this tag
+	// The defined service hides the first tag. The second is from an earlier recipe for Prometheus.
+	c.run(web2, "sudo gossip tags set role=web svc:gossip=8500")
 
 	c.rebootWithin(bootLimit / 2)
 	c.keptNames(web2, "container")
 	c.keptNames(web2, "unit")
 	c.loggedInOrder(web2, "The host can shut down", "Stopping docker.service")
 	c.loggedInOrder(web2, "The host can shut down", "Stopping web.service")
-	c.loggedInOrder(web2, "Stopped lookups.service", "Stopping wg-quick@")
+}
+
+// bootThroughVPN first shows the fault that the recipe for WireGuard repairs.
+func (c *cluster) bootThroughVPN() {
+	c.run(web2, mockVPN)
+	c.machine("reboot", web2)
+	if c.dockerDelay(web2) < bootLimit/2 {
+		c.Error("the boot has not waited for the tunnel")
+	}
+	c.takeLookups(web2, "container")
+	c.takeLookups(web2, "unit")
+
+	c.run(web2, c.block("docs/reference/dns/boot-and-shutdown.md", "wg-quick@"))
+	c.rebootWithin(bootLimit / 2)
+	c.keptNames(web2, "container")
+	c.keptNames(web2, "unit")
+	c.loggedInOrder(web2, "Stopped lookups.service", "Stopped wg-quick@")
+	c.run(web2, "sudo rm /etc/systemd/system/multi-user.target.wants/no-tunnel.service")
+}
+
+// movedDNSPort changes the port of the agent, as in the move from Consul.
+func (c *cluster) movedDNSPort() {
+	const status = "gossip status -fail-on resolver-misconfigured"
+	for _, change := range []string{`echo 'dns_addr = "127.0.0.1:18600"' | sudo tee`, "sudo rm"} {
+		c.run(edge, change+" /etc/gossip/agent.d/port.hcl; sudo systemctl restart gossip")
+		c.await(edge, "! "+status, "the resolver asks 127.0.0.1:")
+		c.run(edge, "sudo gossip join -dns "+c.secret)
+		c.await(edge, status+" && getent hosts web-1.node.gossip", "10.0.0.11")
+	}
 }
 
 // agentOfTagsStopsAtOnce has a host whose only drain is the end of its agent.
@@ -185,6 +233,7 @@ func (c *cluster) agentAfterDocker() {
 func (c *cluster) localDNSServer() {
 	c.run(web2, c.block("docs/reference/dns/agent-down.md", "gossip-dns-server.service"))
 	c.await(web2, "gossip dns check", "another DNS server of this cluster")
+	c.run(web2, "{ gossip status || true; } | { ! grep 'the resolver asks'; }")
 	c.takeLookups(web2, "container")
 
 	// Each outage lasts for 40 lookups, and ends with one that no cache can answer.

@@ -131,10 +131,10 @@ func runs(t *testing.T, s *harness.Stage) []string {
 
 func TestRecipeFirstMember(t *testing.T) {
 	t.Parallel()
-	ctx, s, script := within(t), stage(t), recipe(t, "cron-jobs", "role=cron")
+	ctx, s, script := within(t), stage(t), recipe(t, "cron-jobs", "job=cron")
 	other := startAgent(ctx, t, s, harness.AgentConfig{Name: "a", Args: []string{"-tag=role=web"}})
-	first := startAgent(ctx, t, s, harness.AgentConfig{Name: "b", Args: []string{"-tag=role=cron", "-join=" + other.Gossip}})
-	second := startAgent(ctx, t, s, harness.AgentConfig{Name: "c", Args: []string{"-tag=role=cron", "-join=" + first.Gossip}})
+	first := startAgent(ctx, t, s, harness.AgentConfig{Name: "b", Args: []string{"-tag=job=cron", "-join=" + other.Gossip}})
+	second := startAgent(ctx, t, s, harness.AgentConfig{Name: "c", Args: []string{"-tag=job=cron", "-join=" + first.Gossip}})
 	sees(ctx, t, second, "b", "alive")
 	round := func() (codes []int) {
 		for _, a := range []*harness.Agent{other, first, second} {
