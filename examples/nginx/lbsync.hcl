@@ -19,6 +19,8 @@ target "nginx" "www" {
   config = "nginx.conf"
   file {
     dest = "upstream.conf"
+    # Without -p, nginx would put its files into a folder of root.
+    check_installed = ["nginx", "-t", "-q", "-p", ".", "-c", "nginx.conf"]
   }
   reload {
     pid_file     = "nginx.pid"

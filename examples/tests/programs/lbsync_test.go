@@ -3,15 +3,17 @@
 package programs_test
 
 import (
+	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"syscall"
 	"testing"
 
 	"github.com/gossip/gossip/examples/tests/internal/harnesstest"
 )
 
-// TestExamples runs the examples, each of which checks its own steps.
+// TestExamples runs the examples without root. Each checks its own steps.
 func TestExamples(t *testing.T) {
 	t.Parallel()
 	for name, example := range map[string]struct {
@@ -31,11 +33,19 @@ func TestExamples(t *testing.T) {
 				need(t, program)
 			}
 			ctx := within(t)
-			program := filepath.Join(t.TempDir(), name)
+			dir := publicCopyOfPrograms(t)
+			program := filepath.Join(dir, name)
 			if out, err := exec.CommandContext(ctx, "go", "build", "-o", program, "./"+name).CombinedOutput(); err != nil {
 				t.Fatalf("build the example: %v\n%s", err, out)
 			}
-			out, err := exec.CommandContext(ctx, program, "-bin", harnesstest.Bin()).CombinedOutput()
+			run := exec.CommandContext(ctx, program, "-bin", dir)
+			run.Dir = dir
+			if os.Getuid() == 0 {
+				const nobody = 65534
+				run.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: nobody, Gid: nobody}}
+				run.Env = []string{"PATH=/usr/bin:/bin"}
+			}
+			out, err := run.CombinedOutput()
 			if err != nil {
 				t.Fatalf("%v\n%s", err, out)
 			}
@@ -46,4 +56,14 @@ func TestExamples(t *testing.T) {
 			}
 		})
 	}
+}
+
+// publicCopyOfPrograms returns a folder with the built programs, which each user can read.
+func publicCopyOfPrograms(t *testing.T) string {
+	t.Helper()
+	dir := must(os.MkdirTemp("", "gossip-example-"))(t)
+	t.Cleanup(func() { os.RemoveAll(dir) })
+	const script = `chmod 755 "$2"; cp "$1/gossip" "$1/gossip-lbsync" "$2"`
+	must(exec.CommandContext(t.Context(), "sh", "-euc", script, "sh", harnesstest.Bin(), dir).Output())(t)
+	return dir
 }

@@ -109,8 +109,9 @@ func (f *fleetExample) create() {
 }
 
 func (f *fleetExample) change() {
+	f.applyWhileBusy("-var release=v0", fleetResult{machines: 3, serves: "v0 on blue"})
 	f.apply("-var machines=5", fleetResult{machines: 5, created: 2, serves: "v1 on blue"})
-	f.apply("-var machines=5 -var release=v2", fleetResult{machines: 5, serves: "v2 on blue"})
+	f.applyWhileBusy("-var machines=5 -var release=v2", fleetResult{machines: 5, serves: "v2 on blue"})
 	f.apply("-var machines=5 -var release=v2 -replace='terraform_data.machine[1]'",
 		fleetResult{machines: 5, created: 1, serves: "v2 on blue"})
 	f.apply("-var machines=5 -var release=v2 -var image=green", fleetResult{machines: 5, created: 5, serves: "v2 on green"})
@@ -188,6 +189,32 @@ func (f *fleetExample) apply(options string, want fleetResult) {
 
 	variables, _, _ := strings.Cut(options, " -replace")
 	f.run("terraform plan -detailed-exitcode " + variables)
+}
+
+// applyWhileBusy takes the machines to be 40% busy. So none may get over 2.5 times its share of any
+// twenty requests in a row.
+func (f *fleetExample) applyWhileBusy(options string, want fleetResult) {
+	f.Helper()
+	var servers []string
+	requests := load.New(f.Context())
+	requests.AtRate(20, 1, func(int) {
+		name, _, _ := strings.Cut(f.get("127.0.0.1:18180").Body, " ")
+		servers = append(servers, name)
+	})
+	f.apply(options, want)
+	requests.Stop()
+
+	const window = 20
+	capacity := window * 5 / (2 * want.machines)
+	for part := range slices.Chunk(servers, window) {
+		counts := map[string]int{}
+		for _, name := range part {
+			counts[name]++
+		}
+		if slices.Max(slices.Collect(maps.Values(counts))) > capacity {
+			f.Fatalf("a machine would be overloaded by these requests: %v", counts)
+		}
+	}
 }
 
 // applyStuck applies while no machine can boot. It returns the new machines, which the error must name.
