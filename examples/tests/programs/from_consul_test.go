@@ -67,6 +67,7 @@ service {
 	var commands []string
 	for line := range strings.Lines(page("kv import") + page("catalog/register")) {
 		if !strings.HasPrefix(line, "consul ") {
+			line = strings.TrimPrefix(line, "sudo ")
 			commands = append(commands, line)
 			shows(line, "")
 		}
