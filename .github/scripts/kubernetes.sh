@@ -27,7 +27,7 @@ kind: Cluster
 nodes: [{role: control-plane}, {role: worker}, {role: worker}]
 END
 kind load docker-image "$image"
-block yaml | sed "s|image: .*|image: $image|" >gossip.yaml
+block yaml | sed "s|image: registry.example.com/.*|image: $image|" >gossip.yaml
 eval "$(block sh | grep -v 'cluster found')"
 await two_members
 eval "$(block sh | grep 'cluster found')"
@@ -36,7 +36,9 @@ kubectl -n gossip rollout status daemonset/gossip --timeout 3m
 on daemonset/gossip kv put color blue
 await all_have_the_entry
 
-# Each new pod starts with an empty volume, and gets the entry from the other one.
+# The new pods keep the entry, and the service that one of them has registered.
+on daemonset/gossip service register -name web -port 80
 kubectl -n gossip rollout restart daemonset/gossip
 kubectl -n gossip rollout status daemonset/gossip --timeout 5m
 await all_have_the_entry
+await prints web on daemonset/gossip service ls -all web

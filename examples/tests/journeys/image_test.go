@@ -3,15 +3,18 @@
 package journeys
 
 import (
+	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"runtime"
+	"strings"
 	"testing"
 )
 
 // imageScript runs in its own namespaces, so its processes and mounts end with it.
 const imageScript = `
-example=$1 programs=$2 storage=$3
+example=$1 programs=$2 storage=$3 init=$4
 b() { buildah --root "$storage/root" --runroot "$storage/run" --storage-driver vfs "$@"; }
 field() { b inspect --type image --format "{{range $1}}{{.}} {{end}}" gossip; }
 export BUILDAH_ISOLATION=chroot
@@ -29,7 +32,23 @@ b run agent gossip cluster found
 b run agent gossip service ls -all | grep web
 b run --user 1000 agent gossip invite 2>&1 | grep admin_group
 haproxy -c -f "$example/haproxy.cfg"
-find "$storage" -name kv.db -printf 'data of user %U'
+
+# As in the manifest for Kubernetes: a folder of root, which the init container gives to the agent.
+mkdir "$storage/host"
+agent() {
+	b run -v "$storage/host:/var/lib/gossip" agent gossip agent -node pod -bind=127.0.0.2 -rpc-addr=127.0.0.2:7373 \
+		-dns-addr= -http-addr= -data-dir=/var/lib/gossip &
+}
+pod() { b run --env GOSSIP_RPC_ADDR=127.0.0.2:7373 agent gossip "$@"; }
+$(echo "$init" | sed "s|/var/lib/gossip|$storage/host|")
+agent
+until pod service register -name kept -port 80; do kill -0 $!; sleep 0.1; done
+pod leave
+wait $!
+agent
+until pod service ls -all | grep kept; do kill -0 $!; sleep 0.1; done
+
+find "$storage/root" -name kv.db -printf 'data of user %U'
 `
 
 // TestImage builds the Containerfile, and runs the image with the configuration of the Compose file.
@@ -42,7 +61,14 @@ func TestImage(t *testing.T) {
 	programs, archive := t.TempDir(), "gossip_"+packageVersions(t, tutorial)[0]+"_linux_"+runtime.GOARCH+".tar.gz"
 	_, err = output("tar", "-C", programs, "--strip-components=1", "-xf", filepath.Join(packages(t), archive))
 	check(t, err)
+	page, err := os.ReadFile(filepath.Join(root, "docs/reference/agent/containers.md"))
+	check(t, err)
+	command := regexp.MustCompile(`command: \[(chown.*)\]`).FindSubmatch(page)
+	if command == nil {
+		t.Fatal("the manifest has no init container")
+	}
+	initContainer := strings.NewReplacer(",", "", `"`, "").Replace(string(command[1]))
 	_, err = expect(exec.Command("timeout", "-s", "KILL", "120", "unshare", "-mnp", "--mount-proc", "--kill-child",
-		"sh", "-euc", imageScript, "sh", example, programs, t.TempDir()), "data of user 65532")
+		"sh", "-euc", imageScript, "sh", example, programs, t.TempDir(), initContainer), "data of user 65532")
 	check(t, err)
 }
