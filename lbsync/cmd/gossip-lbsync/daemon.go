@@ -137,7 +137,10 @@ func (d *daemon) serve(ctx context.Context, signals <-chan os.Signal) error {
 	for {
 		loopCtx, stopLoop := context.WithCancel(ctx)
 		loop := d.loop.Load()
-		loops.Go(func() { loop.Run(loopCtx) })
+		loops.Go(func() {
+			loop.Run(loopCtx)
+			loop.ForgetMetrics(d.loop.Load()) // the last pass of a removed target may have ended after the reload
+		})
 		cfg, result := d.awaitNewConfig(ctx, signals)
 		stopLoop()
 		d.earlier = loop.HandOver()
@@ -151,10 +154,11 @@ func (d *daemon) serve(ctx context.Context, signals <-chan os.Signal) error {
 			d.log.Error("invalid new configuration; keeping the old one", "error", err)
 			// The old configuration needs a new loop. That uses the same targets, so their passes must end.
 			loops.Wait()
-			if loop, err = d.buildLoop(d.cfg, d.targets); err != nil {
+			again, err := d.buildLoop(d.cfg, d.targets)
+			if err != nil {
 				return err
 			}
-			d.loop.Store(loop)
+			d.loop.Store(again)
 		}
 	}
 }
@@ -282,12 +286,11 @@ func (d *daemon) switchConfig(ctx context.Context, cfg *config.Config) error {
 	if err != nil {
 		return err
 	}
-	d.forgetRemovedMetrics(cfg)
 
 	d.cfg = cfg
 	d.targets = targets
 	d.store.Keep(dests(cfg.Targets)...)
-	d.loop.Store(loop)
+	d.loop.Swap(loop).ForgetMetrics(loop)
 	d.log.Info("configuration reloaded", "services", len(cfg.Services), "targets", len(cfg.Targets))
 	return nil
 }
@@ -335,20 +338,6 @@ func needsNewConnections(next, old *config.Config) bool {
 		!slices.Equal(source.Failovers(next), source.Failovers(old)) ||
 		!slices.Equal(source.Required(next), source.Required(old)) ||
 		source.AllSites(next) != source.AllSites(old)
-}
-
-// forgetRemovedMetrics drops the metrics of the current services and targets that next lacks.
-func (d *daemon) forgetRemovedMetrics(next *config.Config) {
-	for _, old := range d.cfg.Services {
-		if !slices.ContainsFunc(next.Services, func(s config.Service) bool { return s.Name == old.Name }) {
-			d.metrics.Forget("service", old.Name)
-		}
-	}
-	for _, old := range d.cfg.Targets {
-		if !slices.ContainsFunc(next.Targets, func(t config.Target) bool { return t.ID() == old.ID() }) {
-			d.metrics.Forget("target", old.ID())
-		}
-	}
 }
 
 // notifyManager reports to systemd that the daemon is ready when every target has made a pass. The

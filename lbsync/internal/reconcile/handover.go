@@ -46,6 +46,20 @@ func (l *Loop) HandOver() Handover {
 	return Handover{workers}
 }
 
+// ForgetMetrics drops the metrics of the services and targets that the next loop lacks.
+func (l *Loop) ForgetMetrics(next *Loop) {
+	for _, old := range l.cfg.Services {
+		if !slices.ContainsFunc(next.cfg.Services, func(s config.Service) bool { return s.Name == old.Name }) {
+			l.metrics.Forget("service", old.Name)
+		}
+	}
+	for _, old := range l.cfg.Targets {
+		if !slices.ContainsFunc(next.cfg.Targets, func(t config.Target) bool { return t.ID() == old.ID() }) {
+			l.metrics.Forget("target", old.ID())
+		}
+	}
+}
+
 // awaitEarlierPasses returns when no earlier loop updates the target of this worker any more.
 func (w *worker) awaitEarlierPasses() {
 	for _, earlier := range w.loop.earlier.workers {
