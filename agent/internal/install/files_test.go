@@ -116,6 +116,20 @@ func TestRetiredNameIsUsedWithoutFiles(t *testing.T) {
 	})
 }
 
+// The journal has the host's own files from before, so a running service must keep it.
+func TestReleaseWithoutComposeFile(t *testing.T) {
+	withKey(t, func(h keyedHost) {
+		h.Project = "web"
+		must(h.t, os.Remove(h.Compose))
+		h.all = nil
+		h.want(h.send(protocol.ForDeploy, h.seal("a"), "a"), "[]")
+
+		value, _, err := h.key.Seal("v2", []bundle.File{{Name: "other"}})
+		must(h.t, err)
+		h.want(h.send(protocol.ForDeploy, value, "b"), "the release lacks *compose.yaml*; add it with -files")
+	})
+}
+
 func TestSidecarFollowsASharedPassword(t *testing.T) {
 	withKey(t, func(h keyedHost) {
 		h.want(h.send(protocol.ForDeploy, h.seal("a"), "a"), "[]")

@@ -101,7 +101,7 @@ func (r *replacement) readStaged(ctx context.Context, in Installer) (err error) 
 	}
 	for _, file := range in.composeFiles() {
 		if _, err := os.Stat(system.place + file); err != nil {
-			return public(in.missingFile(file))
+			return public(in.missingFile(file, r.order.Files))
 		}
 	}
 
@@ -127,13 +127,20 @@ func (r *replacement) readStaged(ctx context.Context, in Installer) (err error) 
 }
 
 // missingFile returns the error for a Compose file that the folder would lack after the change.
-func (in Installer) missingFile(file string) error {
+func (in Installer) missingFile(file, releaseFiles string) error {
 	if _, err := os.Stat(file); err != nil {
 		return fmt.Errorf("neither the release nor the host has %s", file)
 	}
-	return fmt.Errorf("the release lacks %s, and the file on the host belongs to an earlier release; "+
-		"add it with -files, or delete %s on the host to keep the present files as its own",
-		file, in.path(journalFile))
+
+	problem := fmt.Sprintf("the release lacks %s, and the file on the host belongs to an earlier release; "+
+		"add it with -files", file)
+
+	// The journal has the host's original files. Only a retired service no longer needs them.
+	signed, err := in.loadSigned()
+	if retired := err == nil && !signed.Active && releaseFiles == ""; retired {
+		problem += ", or delete " + in.path(journalFile) + " on the host to keep the present files as its own"
+	}
+	return errors.New(problem)
 }
 
 // pinProject records the name of a project that 0.5.0 has set up. With another "name:", a release
