@@ -70,19 +70,51 @@ func newPlanner(store kv.Reader, name string) *planner {
 // storedName returns the spelling that a node has in the store, or name for a new one. The exact name
 // has priority, because two agents can register different spellings at the same time.
 func storedName(store kv.Reader, name string) string {
-	found := ""
-	for _, prefix := range []string{Prefix + name + "/", Prefix} {
-		store.Each(prefix, "", func(e *kv.Entry) bool {
-			if node := NodeOf(e.Key); !e.Deleted && strings.EqualFold(node, name) {
-				found = node
+	if hasNode(store, name) {
+		return name
+	}
+
+	// Extend the spellings by one character at a time, and keep those with which a key begins. A scan
+	// of all nodes would make each registration slower than the last.
+	spellings := []string{""}
+	for i := 0; i < len(name) && len(spellings) > 0; i++ {
+		character := name[i : i+1]
+		cases := slices.Compact([]string{strings.ToUpper(character), strings.ToLower(character)})
+		var longer []string
+		for _, start := range spellings {
+			for _, c := range cases {
+				if beginsKey(store, Prefix+start+c) {
+					longer = append(longer, start+c)
+				}
 			}
-			return found == ""
-		})
-		if found != "" {
-			return found
+		}
+		spellings = longer
+	}
+
+	for _, spelling := range spellings {
+		if hasNode(store, spelling) {
+			return spelling
 		}
 	}
 	return name
+}
+
+// hasNode reports whether a node has an entry that is not deleted.
+func hasNode(store kv.Reader, name string) (found bool) {
+	store.Each(Prefix+name+"/", "", func(e *kv.Entry) bool {
+		found = !e.Deleted
+		return !found
+	})
+	return found
+}
+
+// beginsKey reports whether an entry or a tombstone has a key with the prefix.
+func beginsKey(store kv.Reader, prefix string) (found bool) {
+	store.Each(prefix, "", func(*kv.Entry) bool {
+		found = true
+		return false
+	})
+	return found
 }
 
 func (p *planner) fail(err error) { p.err = cmp.Or(p.err, err) }

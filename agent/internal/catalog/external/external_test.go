@@ -122,3 +122,25 @@ func TestSavedEntries(t *testing.T) {
 		}
 	}
 }
+
+func TestStoredName(t *testing.T) {
+	t.Parallel()
+	store := kv.New(kv.Config{Writer: "a", Limit: 1 << 20})
+	for _, name := range []string{"Web-1", "weB-10", "DB", "db", "dB", "Gone", "gonE"} {
+		if _, err := store.Write(time.Now(), kv.Write{Key: key(name, kindNode, ""), Value: []byte("{}")}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if _, err := store.Write(time.Now(), kv.Write{Key: key("Gone", kindNode, ""), Delete: true}); err != nil {
+		t.Fatal(err)
+	}
+
+	for name, want := range map[string]string{
+		"web-1": "Web-1", "WEB-10": "weB-10", "web": "web", "web-100": "web-100",
+		"db": "db", "Db": "DB", "Gone": "gonE", "": "", "\xff": "\xff",
+	} {
+		if got := storedName(store, name); got != want {
+			t.Errorf("%q is stored as %q, want %q", name, got, want)
+		}
+	}
+}
