@@ -100,6 +100,7 @@ func (m mix) run(named int, commands []command) (history [][]string) {
 	view := m.view()
 	settle(view)
 	for _, apply := range commands {
+		view.Members = copyOf(view.Members)
 		apply(&view, &view.Members[named])
 		settle(view)
 	}

@@ -5,6 +5,7 @@
 package decide
 
 import (
+	"maps"
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
@@ -15,7 +16,8 @@ import (
 	"github.com/gossip/gossip/lbsync/internal/pool"
 )
 
-// View is the input of a decision.
+// View is the input of a decision. The next step compares its members with these, so they must not be
+// modified.
 type View struct {
 	Members  []api.Member
 	Distrust string    // why failed members must not be removed, as a clause; "" means that they may be
@@ -27,6 +29,13 @@ type View struct {
 	Facts     map[string]Facts
 	Overrides map[string]Overrides
 	Urgent    map[string]bool // an update of a server waits for the load balancers
+
+	index *desired.Index // of Members; set by Step
+}
+
+// sameAgent reports whether both views say the same about the agent.
+func (v View) sameAgent(o View) bool {
+	return v.Distrust == o.Distrust && v.NoSites == o.NoSites && v.Unnamed == o.Unnamed && v.Measured == o.Measured
 }
 
 // Facts are what the load balancers report about a service.
@@ -103,19 +112,23 @@ type Status struct {
 	Failover      *Failover // nil for a service without failover
 	DrainTimeouts int       // drains that this step ended although the server had sessions
 	Caused        time.Time // when the oldest change of this step was seen
+	Repeated      bool      // the step has skipped the service, so this is the status of an earlier one
 }
 
 // Decider decides for all services. Use it from one goroutine.
 type Decider struct {
 	services []*service
+	byName   map[string]*service
 	view     View // of the last step
 }
 
 // New returns a decider. initial has an entry for each service.
 func New(services []config.Service, initial map[string]Initial) *Decider {
-	d := &Decider{}
+	d := &Decider{byName: map[string]*service{}}
 	for _, cfg := range services {
-		d.services = append(d.services, newService(cfg, initial[cfg.Name]))
+		s := newService(cfg, initial[cfg.Name])
+		d.services = append(d.services, s)
+		d.byName[cfg.Name] = s
 	}
 	return d
 }
@@ -133,13 +146,15 @@ func (d *Decider) Known() []Status {
 }
 
 // service returns a service; nil if there is none of this name.
-func (d *Decider) service(name string) *service {
-	for _, s := range d.services {
-		if s.cfg.Name == name {
-			return s
-		}
+func (d *Decider) service(name string) *service { return d.byName[name] }
+
+// MemberOf returns the member of a server, also of a removed one that a load balancer may still
+// have. It is "" for an unknown server.
+func (d *Decider) MemberOf(service, server string) string {
+	if i := d.service(service).instances[server]; i != nil {
+		return i.Server.Member
 	}
-	return nil
+	return ""
 }
 
 // Kept returns the state of a service to save.
@@ -157,16 +172,48 @@ func (d *Decider) Status(name string) Status { return d.service(name).status }
 
 // Step makes the changes that are due. With immediately, it does not wait for more changes. It returns
 // the status of each service in the order of the configuration, and when to call it again
-// without an event; zero means never.
+// without an event; zero means never. It skips a settled service whose input has not changed.
 func (d *Decider) Step(now time.Time, view View, immediately bool) (statuses []Status, again time.Time) {
+	var changes desired.Changes
+	view.index, changes = d.view.index.Update(view.Members)
+	sameAgent := view.sameAgent(d.view)
 	d.view = view
+
 	for _, s := range d.services {
+		sameDrains := maps.Equal(view.Overrides[s.cfg.Name].Drain, s.cfg.Spec.Drained)
+		if s.settled && sameAgent && sameDrains && !changes.Affect(s.cfg.Spec) {
+			s.status.Repeated = true
+			statuses = append(statuses, s.status)
+			continue
+		}
+
 		var wake time.Time
 		s.status, wake = s.step(now, view, immediately)
+		s.settled = wake.IsZero() && s.isSettled(now)
 		statuses = append(statuses, s.status)
 		again = Earlier(again, wake)
 	}
 	return statuses, again
+}
+
+// isSettled reports whether the last step has changed nothing, and neither the time nor a report of a
+// load balancer can change the next one. TestSkippingChangesNoDecision compares with steps that skip
+// nothing.
+func (s *service) isSettled(at time.Time) bool {
+	st := s.status
+	changed := st.Moved || st.SaveNow
+	waits := st.Waiting != "" || st.Pending || len(st.Held) > 0
+	followsRoles := len(s.roles.Standbys) > 0 || len(s.roles.Former) > 0
+	if changed || waits || followsRoles {
+		return false
+	}
+
+	for _, i := range s.instances {
+		if i.State != pool.Active || i.Ask != instance.Wants || i.HasFlapHistory(at, s.rules.Flap) {
+			return false
+		}
+	}
+	return true
 }
 
 // Earlier returns the earlier time; zero means never.

@@ -368,8 +368,8 @@ func TestStatusReportsEachStep(t *testing.T) {
 		{4 * sec, "a b c", false, ""},
 		{5 * sec, "a@10.9.9.9 b c=failed", false, "pending"},
 		{6 * sec, "a@10.9.9.9 b c=failed", false, "changed moved generation caused=5s updated=[a] removed=[{c failed}]"},
-		{7 * sec, "a@10.9.9.9 b c=failed", false, "moved generation"}, // no load balancer has c any more
-		{8 * sec, "a@10.9.9.9 b=withdrawn", true, "generation"},       // the set has a reason for a hold
+		{7 * sec, "a@10.9.9.9 b c=failed", false, "moved"},      // no load balancer has c any more
+		{8 * sec, "a@10.9.9.9 b=withdrawn", true, "generation"}, // the set has a reason for a hold
 		{9 * sec, "a@10.9.9.9 b=withdrawn", true, ""},
 	} {
 		view := moment{members: s.members, distrust: s.distrust}.view("")

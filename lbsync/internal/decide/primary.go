@@ -234,7 +234,7 @@ func (s *service) followPrimary(at time.Time, view View, want desired.Result) de
 		}
 	}
 	if len(spec.Fenced) > 0 {
-		want = desired.Evaluate(spec, view.Members)
+		want = view.index.Evaluate(spec)
 	}
 
 	// Also mark the fenced servers that their members do not offer any more.

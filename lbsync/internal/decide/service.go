@@ -37,6 +37,7 @@ type service struct {
 	released        map[string]bool      // servers that the agent holds, but whose removal was allowed
 	damped          int                  // flapping servers without traffic, in the last step
 	status          Status               // of the last step
+	settled         bool                 // see isSettled
 }
 
 // tracked is an instance and the generation of its last change.
@@ -95,7 +96,7 @@ func (s *service) step(at time.Time, view View, immediately bool) (Status, time.
 
 	// Find the servers that the members offer.
 	s.cfg.Spec.Drained = over.Drain
-	want := desired.Evaluate(s.cfg.Spec, view.Members)
+	want := view.index.Evaluate(s.cfg.Spec)
 	s.damped = want.Damped
 	view.Distrust = s.distrust(view, want)
 	trusted := view.Distrust == ""
@@ -316,12 +317,12 @@ func (s *service) commit(at time.Time, next moves, st *Status, holdReason string
 		}
 		m.Server = m.server
 		m.Enter(at, m.to)
-		m.gen = s.gen + 1
 	}
 
 	// The first decision counts as a change, even without moves.
-	st.Moved = len(next) > 0 || !s.known
-	st.Changed = st.Changed || !s.known
+	first := !s.known
+	st.Moved = len(next) > 0 || first
+	st.Changed = st.Changed || first
 	st.SaveNow = s.unsaved
 	s.unsaved = false
 	st.Lost = s.forget(at)
@@ -329,8 +330,14 @@ func (s *service) commit(at time.Time, next moves, st *Status, holdReason string
 
 	// Besides the servers, the set has the reason for holds and the addresses of former primaries.
 	if st.Moved || s.set.HoldReason != holdReason || !slices.Equal(s.set.Fenced, s.fencedAddresses()) {
-		s.gen++
-		s.set = s.build(holdReason)
+		// Some moves leave the set as it is, as from removing to out. They need no pass of the targets.
+		if set := s.build(holdReason); first || !set.Equal(s.set) {
+			s.gen++
+			s.set = set
+		}
+	}
+	for _, m := range next {
+		m.gen = s.gen
 	}
 
 	st.Service = s.set

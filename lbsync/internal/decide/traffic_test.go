@@ -65,6 +65,7 @@ func TestRingKeepsWeights(t *testing.T) {
 		}
 		d := decide.New(cfg, nil)
 		d.Step(start, decide.View{Members: list}, true)
+		list = copyOf(list)
 		change(&list[2])
 		st, _ := d.Step(start.Add(time.Second), decide.View{Members: list}, true)
 		var weights []uint16

@@ -14,6 +14,7 @@ import (
 	"net/netip"
 	"regexp"
 	"slices"
+	"sort"
 	"strings"
 	"unicode/utf8"
 
@@ -30,6 +31,18 @@ type Match struct {
 	Key     string
 	Exact   string
 	Pattern *regexp.Regexp
+}
+
+func (m Match) matches(tags map[string]string) bool {
+	value, ok := tags[m.Key]
+	if m.Pattern != nil {
+		return ok && m.Pattern.MatchString(value)
+	}
+	return ok && value == m.Exact
+}
+
+func matchesAll(required []Match, tags map[string]string) bool {
+	return !slices.ContainsFunc(required, func(m Match) bool { return !m.matches(tags) })
 }
 
 // Spec selects the members of a service and their endpoints. Package config decodes the fields with
@@ -145,7 +158,8 @@ func (s Server) Starting() bool {
 type Result struct {
 	Servers []Server // sorted by name
 	// Members has an entry for each member, by name. It says why a server of that member would be
-	// missing from Servers: the member has withdrawn it, has left, or has failed.
+	// missing from Servers: the member has withdrawn it, has left, or has failed. The results of
+	// one Index share this map.
 	Members  map[string]instance.Ask
 	Alive    int      // members, without external nodes
 	Rejected []Reason // selected instances with invalid data, sorted
@@ -159,9 +173,8 @@ type Result struct {
 
 // Server finds a server by name.
 func (r Result) Server(name string) (Server, bool) {
-	i, ok := slices.BinarySearchFunc(r.Servers, name, func(s Server, name string) int {
-		return strings.Compare(s.Name, name)
-	})
+	// A server is large, so compare in place.
+	i, ok := sort.Find(len(r.Servers), func(i int) int { return strings.Compare(name, r.Servers[i].Name) })
 	if !ok {
 		return Server{}, false
 	}
@@ -174,24 +187,20 @@ func byName(a, b api.Member) int { return strings.Compare(a.Name, b.Name) }
 // down, and then decides which of them get traffic, at which level and with which weight. The order
 // of the members does not matter.
 func Evaluate(spec Spec, members []api.Member) Result {
-	if !slices.IsSortedFunc(members, byName) {
-		members = slices.Clone(members)
-		slices.SortFunc(members, byName)
-	}
+	x := NewIndex(members)
+	return x.evaluate(spec, x.offerers.all)
+}
 
-	res := Result{Members: make(map[string]instance.Ask, len(members)), Unfit: map[string]instance.Ask{}}
-	variants := caseVariants(members)
+// evaluate computes the servers from some members of the index, which are sorted by name.
+func (x *Index) evaluate(spec Spec, candidates []*api.Member) Result {
+	res := Result{Members: x.absence, Alive: x.alive, Unfit: map[string]instance.Ask{}}
 	usedNames := map[string]bool{}
-	addressTaken := takenAddresses(spec, members)
-	for _, m := range members {
-		res.Members[m.Name] = absenceReason(m) // applies if a server of this member turns out to be missing
-		if m.Status == api.StatusAlive && !m.External {
-			res.Alive++
-		}
+	for _, candidate := range candidates {
+		m := *candidate
 
 		// A member that is down yields no server. It is skipped, unless markUnfit could find
 		// something: a taken address, or a failed check, which only registered instances can have.
-		replaced := addressTaken(m)
+		replaced := x.addressTaken(spec, m)
 		down := m.Status != api.StatusAlive && !m.Held
 		mayBeUnfit := replaced || len(m.Registered) > 0
 		if down && !mayBeUnfit {
@@ -219,7 +228,7 @@ func Evaluate(spec Spec, members []api.Member) Result {
 
 			s, err := endpoint(spec, m, i)
 			if err == nil {
-				err = checkUnique(name, m.Name, members, usedNames)
+				err = x.checkUnique(name, m.Name, usedNames)
 			}
 			if err != nil {
 				res.Rejected = append(res.Rejected, Reason{name, err.Error()})
@@ -229,7 +238,7 @@ func Evaluate(spec Spec, members []api.Member) Result {
 			// The DNS name of a local member leads to the server only if both have the same
 			// address.
 			if s.Addr == address(m) && m.Site == "" {
-				s.DNSLabel, _ = zone.NodeLabel(m.Name, variants[strings.ToLower(m.Name)])
+				s.DNSLabel, _ = zone.NodeLabel(m.Name, x.variants[strings.ToLower(m.Name)])
 			}
 			usedNames[name] = true
 			res.Servers = append(res.Servers, s)
@@ -260,38 +269,27 @@ func (r *Result) markUnfit(name string, i service.Instance, lostAddress bool) {
 
 // checkUnique refuses the name of a server if an earlier server has it, or a member other than its
 // owner.
-func checkUnique(name, owner string, members []api.Member, usedNames map[string]bool) error {
-	nameOfOtherMember := name != owner && hasMember(members, name)
+func (x *Index) checkUnique(name, owner string, usedNames map[string]bool) error {
+	_, isMember := x.absence[name]
+	nameOfOtherMember := name != owner && isMember
 	if usedNames[name] || nameOfOtherMember {
 		return fmt.Errorf("another member or instance has the name %s; change the id of the instance", name)
 	}
 	return nil
 }
 
-// takenAddresses returns a function that reports whether a member has failed, and a live one without the
-// service has its gossip address. No guard may keep such a server: another program can have its port.
-func takenAddresses(spec Spec, members []api.Member) func(api.Member) bool {
-	var owners map[netip.AddrPort]*api.Member // live members by gossip address; built on first use
-	return func(m api.Member) bool {
-		if m.Status != api.StatusFailed || m.External {
-			return false
-		}
-		if owners == nil {
-			owners = map[netip.AddrPort]*api.Member{}
-			for i, other := range members {
-				if other.Status == api.StatusAlive && !other.External {
-					owners[netip.AddrPortFrom(address(other), other.Port)] = &members[i]
-				}
-			}
-		}
-
-		owner := owners[netip.AddrPortFrom(address(m), m.Port)]
-		if owner == nil {
-			return false
-		}
-		offered, _ := offers(spec, *owner) // Evaluate reports the error
-		return len(offered) == 0
+// addressTaken reports whether a member has failed, and a live one without the service has its gossip
+// address. No guard may keep such a server: another program can have its port.
+func (x *Index) addressTaken(spec Spec, m api.Member) bool {
+	if m.Status != api.StatusFailed || m.External {
+		return false
 	}
+	owner := x.ownerOf(m)
+	if owner == nil {
+		return false
+	}
+	offered, _ := offers(spec, *owner) // Evaluate reports the error
+	return len(offered) == 0
 }
 
 // absenceReason returns what it means if a member has no server.
@@ -303,12 +301,6 @@ func absenceReason(m api.Member) instance.Ask {
 		return instance.Left
 	}
 	return instance.Failed
-}
-
-// hasMember reports whether there is a member with this name. The members are sorted.
-func hasMember(members []api.Member, name string) bool {
-	_, ok := slices.BinarySearchFunc(members, api.Member{Name: name}, byName)
-	return ok
 }
 
 // caseVariants returns the names that differ only in upper and lower case, by the name in lower
@@ -353,7 +345,7 @@ func Node(members []api.Member, name string) pool.Node {
 // with invalid tags.
 func offers(spec Spec, m api.Member) ([]service.Instance, error) {
 	unusedSite := m.Site != "" && !spec.Failover
-	if unusedSite || tagMismatch(spec.Tags, m.Tags) != "" {
+	if unusedSite || !matchesAll(spec.Tags, m.Tags) {
 		return nil, nil
 	}
 
@@ -371,7 +363,7 @@ func offers(spec Spec, m api.Member) ([]service.Instance, error) {
 // invalid.
 func published(spec Spec, m api.Member) ([]service.Instance, error) {
 	name := cmp.Or(spec.Published, spec.Name)
-	// Each service reads each member, so the instances of other services must not be copied and sorted.
+	// A member can have many services, so the instances of the others must not be copied and sorted.
 	var registered []service.Instance
 	for i := range m.Registered {
 		if strings.EqualFold(m.Registered[i].Name, name) {
@@ -410,11 +402,13 @@ func tagMismatch(required []Match, tags map[string]string) string {
 	for _, match := range required {
 		value, ok := tags[match.Key]
 		switch {
+		case match.matches(tags):
+			// Try the next one.
 		case !ok:
 			return fmt.Sprintf("select requires tag %s, which the member does not have", match.Key)
-		case match.Pattern != nil && !match.Pattern.MatchString(value):
+		case match.Pattern != nil:
 			return fmt.Sprintf("select requires tag %s to match %s, but it is %q", match.Key, match.Pattern, value)
-		case match.Pattern == nil && value != match.Exact:
+		default:
 			return fmt.Sprintf("select requires tag %s=%s, but it is %q", match.Key, match.Exact, value)
 		}
 	}

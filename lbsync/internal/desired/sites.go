@@ -1,6 +1,7 @@
 package desired
 
 import (
+	"maps"
 	"slices"
 	"strings"
 
@@ -65,21 +66,28 @@ func (r *Result) dropLaterSites() {
 	// The standby server with the best priority is in the next site of the failover rule.
 	standby := func(s Server) bool { return s.Selected() && s.Site != "" && s.Site != activeSite }
 	var next *Server
-	for _, s := range r.Servers {
+	for i, s := range r.Servers {
 		if standby(s) && (next == nil || s.priority() < next.priority()) {
-			next = &s
+			next = &r.Servers[i]
 		}
+	}
+	if next == nil {
+		return
+	}
+	nextSite := next.Site
+
+	later := func(s Server) bool { return standby(s) && s.Site != nextSite }
+	if !slices.ContainsFunc(r.Servers, later) {
+		return
 	}
 
-	kept := r.Servers[:0]
+	r.Members = maps.Clone(r.Members) // other services share it
 	for _, s := range r.Servers {
-		if standby(s) && s.Site != next.Site {
+		if later(s) {
 			r.Members[s.Member] = instance.Left
-			continue
 		}
-		kept = append(kept, s)
 	}
-	r.Servers = kept
+	r.Servers = slices.DeleteFunc(r.Servers, later)
 }
 
 // Remote returns the number of selected servers in other sites.

@@ -132,6 +132,26 @@ type Service struct {
 	HoldReason string `json:"hold_reason,omitempty"`
 }
 
+// Equal reports whether all fields are equal.
+func (s Service) Equal(o Service) bool {
+	sameSettings := s.Name == o.Name && s.Force == o.Force && s.DrainTimeout == o.DrainTimeout
+	if !sameSettings || s.HoldReason != o.HoldReason || !slices.Equal(s.Fenced, o.Fenced) {
+		return false
+	}
+	return slices.EqualFunc(s.Servers, o.Servers, Server.Equal)
+}
+
+// Steady reports whether no decision waits for a report of a load balancer: each server is active,
+// no removal is held, and no former primary is fenced.
+func (s Service) Steady() bool {
+	for i := range s.Servers {
+		if s.Servers[i].State != Active {
+			return false
+		}
+	}
+	return !s.Hold() && len(s.Fenced) == 0
+}
+
 // Hold reports whether removals are held.
 func (s Service) Hold() bool { return s.HoldReason != "" }
 

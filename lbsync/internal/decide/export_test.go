@@ -1,0 +1,4 @@
+package decide
+
+// SkipNothing makes the next step decide for every service, with a new index.
+func (d *Decider) SkipNothing() { d.view.index = nil }
