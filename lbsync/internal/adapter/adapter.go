@@ -32,7 +32,9 @@ package adapter
 
 import (
 	"context"
+	"maps"
 	"net/netip"
+	"reflect"
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
@@ -48,8 +50,24 @@ type Pools struct {
 	Entries []api.Entry
 }
 
+// Equal reports whether both give the same files and plans.
+func (p Pools) Equal(o Pools) bool {
+	sameServices := maps.EqualFunc(p.Services, o.Services, pool.Service.Equal)
+	return sameServices && p.Node.Equal(o.Node) && reflect.DeepEqual(p.Entries, o.Entries)
+}
+
 // Services are the services of a target by name.
 type Services map[string]pool.Service
+
+// Unsteady returns the names of the services for which a decision waits for the load balancer.
+func (s Services) Unsteady() (names []string) {
+	for name, set := range s {
+		if !set.Steady() {
+			names = append(names, name)
+		}
+	}
+	return names
+}
 
 // Adapter controls one load balancer.
 type Adapter interface {
@@ -65,7 +83,7 @@ type Adapter interface {
 	// Read returns the state of the running load balancer. The error wraps reload.ErrNotRunning
 	// if there is none.
 	Read(ctx context.Context) (Actual, error)
-	// Plan returns how to get from the actual state to the pools. It is pure.
+	// Plan returns how to get from the actual state to the pools. It does no I/O.
 	Plan(Pools, Actual) Plan
 	// Apply sends commands in order and stops at the first error or unknown response. It calls
 	// done after each.
@@ -85,6 +103,21 @@ type Adopter interface {
 	Adopt(ctx context.Context, files [][]byte, pools Pools)
 	// Replace returns why the rendered files must not replace files that another program wrote.
 	Replace(files, rendered [][]byte) error
+}
+
+// PartialReader is implemented by adapters whose Read gets slower with each server.
+type PartialReader interface {
+	// ReadPart is Read for a part of the pools. It also reads each pool for which Plan has not found
+	// that it is as last rendered, and so all pools of a new process. Plan covers only the pools that
+	// were read.
+	ReadPart(context.Context, Part) (Actual, error)
+}
+
+// Part selects what ReadPart reads.
+type Part struct {
+	Services []string // their pools are read completely
+	// Others adds the health and the counters of all other pools. Their sessions may be too few.
+	Others bool
 }
 
 // Cause is passed to checks and commands in their environment.
@@ -150,6 +183,9 @@ type Actual struct {
 	Version string
 	// Servers are the servers of managed pools, sorted by pool and name.
 	Servers []ActualServer
+	// Skipped are the services that ReadPart has not read. Their Servers are from an earlier read of
+	// this process.
+	Skipped map[string]bool
 	// Sticky are the services whose draining servers keep their clients, if Servers cannot show that.
 	Sticky []string
 	// Detail is private data of the adapter, which Read passes to Plan.

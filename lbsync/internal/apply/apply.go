@@ -120,10 +120,18 @@ func (t *Updater) Lint() []string {
 // Read returns the current state of the load balancer.
 func (t *Updater) Read(ctx context.Context) (adapter.Actual, error) { return t.adapter.Read(ctx) }
 
+// ReadPart is Read for a part of the servers. If the adapter cannot select one, it reads all.
+func (t *Updater) ReadPart(ctx context.Context, part adapter.Part) (adapter.Actual, error) {
+	if a, ok := t.adapter.(adapter.PartialReader); ok {
+		return a.ReadPart(ctx, part)
+	}
+	return t.Read(ctx)
+}
+
 // Plan returns what Apply would do. It changes and checks nothing.
 func (t *Updater) Plan(ctx context.Context, pools adapter.Pools) (Result, error) {
-	p, err := t.begin(ctx, pools)
-	if err != nil {
+	p := &pass{updater: t, pools: pools}
+	if err := p.begin(ctx); err != nil {
 		return Result{}, err
 	}
 
@@ -187,6 +195,7 @@ type Done struct {
 type pass struct {
 	updater     *Updater
 	pools       adapter.Pools
+	changesOnly bool           // see ApplyChanges
 	record      record.Applied // working copy of the target's record
 	rendered    adapter.Rendered
 	old         [][]byte       // the files at the start of the pass; nil for a missing file
@@ -216,15 +225,16 @@ func (t *Updater) recall() error {
 
 // begin starts a pass. It reads the record, the files and the running load balancer, and renders
 // the new files. It does not install them.
-func (t *Updater) begin(ctx context.Context, pools adapter.Pools) (*pass, error) {
-	if err := t.recall(); err != nil {
-		return nil, t.fail(StageState, err)
+func (p *pass) begin(ctx context.Context) error {
+	t := p.updater
+	// recall uses the adapter, but no change runs ahead of the file before the first pass has read it.
+	if err := p.onDisk(t.recall); err != nil {
+		return t.fail(StageState, err)
 	}
 
-	p := &pass{updater: t, pools: pools}
 	err := p.onDisk(p.load)
 	if err != nil {
-		return nil, err
+		return err
 	}
 
 	// Some adapters take over data from files that gossip-lbsync has no record of.
@@ -233,7 +243,7 @@ func (t *Updater) begin(ctx context.Context, pools adapter.Pools) (*pass, error)
 		adopter.Adopt(ctx, asText(p.old), p.pools)
 	}
 	if p.rendered, err = t.adapter.Render(p.pools); err != nil {
-		return nil, t.fail(StageRender, err)
+		return t.fail(StageRender, err)
 	}
 
 	p.result.Hash = hashAll(p.rendered.Files)
@@ -253,7 +263,7 @@ func (t *Updater) begin(ctx context.Context, pools adapter.Pools) (*pass, error)
 	if p.hasForeignFile() {
 		t.runningStructure = ""
 	}
-	return p, nil
+	return nil
 }
 
 // load reads the record and the files.
@@ -269,7 +279,11 @@ func (p *pass) load() (err error) {
 
 // readBalancer reads the state of the load balancer.
 func (p *pass) readBalancer(ctx context.Context) {
-	p.actual, p.readErr = p.updater.adapter.Read(ctx)
+	if p.changesOnly {
+		p.actual, p.readErr = p.updater.ReadPart(ctx, adapter.Part{Services: p.pools.Services.Unsteady()})
+	} else {
+		p.actual, p.readErr = p.updater.Read(ctx)
+	}
 	p.result.Seen = p.readErr == nil
 	if p.result.Seen {
 		p.result.Actual = p.actual
@@ -319,8 +333,21 @@ func (p *pass) structure() string { return hashText(p.rendered.Structure) }
 // Apply makes one pass. If permission is nil, it only writes the files. Once it has replaced files,
 // it completes the pass even if ctx ends. The error is an *Error.
 func (t *Updater) Apply(ctx context.Context, pools adapter.Pools, permission Permission) (Result, error) {
+	p := &pass{updater: t, pools: pools}
+	return p.apply(ctx, permission)
+}
+
+// ApplyChanges is Apply, but it compares only those pools with the running load balancer that have
+// changed or are not steady. It misses what other programs have changed in the others.
+func (t *Updater) ApplyChanges(ctx context.Context, pools adapter.Pools, permission Permission) (Result, error) {
+	p := &pass{updater: t, pools: pools, changesOnly: true}
+	return p.apply(ctx, permission)
+}
+
+func (p *pass) apply(ctx context.Context, permission Permission) (Result, error) {
+	t := p.updater
 	start := t.now()
-	p, err := t.begin(ctx, pools)
+	err := p.begin(ctx)
 	if err != nil {
 		return Result{}, err
 	}

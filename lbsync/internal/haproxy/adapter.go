@@ -36,10 +36,11 @@ type Adapter struct {
 	memory adapter.Memory
 
 	slots            slots
-	busy             map[cli.Ref]bool // servers that had sessions at the last read
-	rendered         parsed           // the last result of Render
-	pools            adapter.Pools    // its input
-	checkedStructure string           // structure of the last file that passed Check
+	busy             map[string]map[string]bool        // by backend and slot: it had sessions at the last read
+	described        map[string][]adapter.ActualServer // by backend, as last read
+	rendered         parsed                            // the last result of Render
+	pools            adapter.Pools                     // its input
+	checkedStructure string                            // structure of the last file that passed Check
 	main             mainFile
 	learned          learned
 	manual           plan.Manual
@@ -51,16 +52,15 @@ type Adapter struct {
 	masterErr error         // why the last read has not found the old workers
 }
 
-// parsed is a generated file, parsed again.
-type parsed struct {
-	text      []byte
-	sections  []conf.Section
-	structure string
-}
-
 // New returns the adapter of an haproxy target. It reads only the template and the memory.
 func New(cfg config.Target, memory adapter.Memory) (*Adapter, error) {
-	a := &Adapter{cfg: cfg, memory: memory, main: mainFile{path: cfg.HAProxy.Main}}
+	a := &Adapter{
+		cfg:       cfg,
+		memory:    memory,
+		main:      mainFile{path: cfg.HAProxy.Main},
+		busy:      map[string]map[string]bool{},
+		described: map[string][]adapter.ActualServer{},
+	}
 	builtin := func(pools adapter.Pools) []byte { return renderBackends(cfg, pools, &a.slots) }
 	var err error
 	if a.Adapter, err = generic.New(cfg, builtin); err != nil {
@@ -125,9 +125,7 @@ func (a *Adapter) assignSlots(pools adapter.Pools) adapter.Pools {
 			names = append(names, s.Name)
 		}
 		m := a.slots.of(be.Name)
-		m.assign(names, be.Slots, func(slot int) bool {
-			return a.busy[cli.Ref{Backend: be.Name, Server: slotName(slot)}]
-		})
+		m.assign(names, be.Slots, func(slot int) bool { return a.busy[be.Name][slotName(slot)] })
 
 		if a.Templated() {
 			set.Servers = slices.Clone(set.Servers)
@@ -141,58 +139,37 @@ func (a *Adapter) assignSlots(pools adapter.Pools) adapter.Pools {
 	return out
 }
 
-// parse parses a generated file, and hashes the parts of it that only a reload can change.
-func (a *Adapter) parse(text []byte) parsed {
-	managed := map[string]conf.Managed{}
-	for _, be := range a.cfg.HAProxy.Backends {
-		keep := conf.KeepAll
-		switch be.Servers {
-		case config.ServersNamed:
-			keep = conf.KeepOptions
-		case config.ServersSlots:
-			keep = conf.KeepNames
-		}
-		managed[be.Name] = conf.Managed{Keep: keep, Options: strings.Fields(be.Options)}
-	}
-	sections := conf.Parse(string(text))
-	return parsed{text, sections, conf.Structure(sections, managed)}
-}
-
 // wanted returns the desired state of the backends for which include is true. It reads them from
 // the last result of Render, with the lines that they inherit from the defaults section.
 func (a *Adapter) wanted(pools adapter.Pools, defaults conf.Section, include func(config.Backend) bool) []plan.Backend {
 	var all []plan.Backend
 	for _, be := range a.cfg.HAProxy.Backends {
-		if !include(be) {
+		b, rendered := a.rendered.backends[be.Name]
+		if !rendered || !include(be) {
 			continue
 		}
-		for _, s := range a.rendered.sections {
-			if !s.IsBackend(be.Name) {
-				continue
-			}
 
-			s = s.Inherit(defaults)
-			// Sticky clients can begin requests until the drain ends, so these get another drain
-			// timeout before they are closed by force.
-			var grace time.Duration
-			if sticky(s) {
-				grace = pools.Services[be.Service].DrainTimeout
-			}
-			all = append(all, plan.Backend{
-				Name:          be.Name,
-				Fixed:         be.Servers == config.ServersSlots,
-				Static:        !plan.Dynamic(s.Directive("balance"), s.Directive("hash-type")),
-				Probation:     be.Probation,
-				Force:         pools.Services[be.Service].Force,
-				Grace:         grace,
-				Manual:        a.manual,
-				Fenced:        fenced(be, pools),
-				Ordered:       !s.Has("option", "allbackups"),
-				External:      s.Has("option", "external-check"),
-				DynamicCookie: slices.Contains(s.Directive("cookie"), "dynamic"),
-				Servers:       conf.Servers(s),
-			})
+		s := b.Inherit(defaults)
+		// Sticky clients can begin requests until the drain ends, so these get another drain
+		// timeout before they are closed by force.
+		var grace time.Duration
+		if sticky(s) {
+			grace = pools.Services[be.Service].DrainTimeout
 		}
+		all = append(all, plan.Backend{
+			Name:          be.Name,
+			Fixed:         be.Servers == config.ServersSlots,
+			Static:        !plan.Dynamic(s.Directive("balance"), s.Directive("hash-type")),
+			Probation:     be.Probation,
+			Force:         pools.Services[be.Service].Force,
+			Grace:         grace,
+			Manual:        a.manual,
+			Fenced:        fenced(be, pools),
+			Ordered:       !s.Has("option", "allbackups"),
+			External:      s.Has("option", "external-check"),
+			DynamicCookie: slices.Contains(s.Directive("cookie"), "dynamic"),
+			Servers:       conf.Servers(s),
+		})
 	}
 	return all
 }
@@ -252,20 +229,30 @@ func (a *Adapter) CheckInstalled(ctx context.Context, cause adapter.Cause) error
 	return a.Adapter.CheckInstalled(ctx, cause)
 }
 
-// Plan compares the file for the pools with the running HAProxy. It returns the commands for the
-// Runtime API, and the reasons for a reload. The plan is empty if Read has not used the Runtime
-// API.
+// Plan compares the file for the pools with the backends that were read. It returns the commands for
+// the Runtime API, and the reasons for a reload. The plan is empty if Read has not used the Runtime
+// API. It remembers the backends that are in sync, which ReadPart may skip.
 func (a *Adapter) Plan(pools adapter.Pools, actual adapter.Actual) adapter.Plan {
 	seen, ok := actual.Detail.(reading)
 	if !ok {
 		return adapter.Plan{}
 	}
-	if _, err := a.Render(pools); err != nil {
-		return adapter.Plan{Reload: err.Error()} // package apply has already reported it
+	if a.rendered.text == nil || !pools.Equal(a.pools) {
+		if _, err := a.Render(pools); err != nil {
+			return adapter.Plan{Reload: err.Error()} // package apply has already reported it
+		}
 	}
 
-	backends := a.wanted(pools, seen.defaults, changesAtRuntime)
-	p := plan.Make(backends, seen.servers, seen.known)
+	compared := func(be config.Backend) bool { return changesAtRuntime(be) && seen.backends[be.Name] == withConnections }
+	p := plan.Make(a.wanted(pools, seen.defaults, compared), seen.servers, seen.known)
+	for _, be := range a.cfg.HAProxy.Backends {
+		if p.Unfinished[be.Name] {
+			delete(a.learned.inSync, be.Name)
+		} else if compared(be) {
+			a.learned.inSync[be.Name] = a.definitionOf(be)
+		}
+	}
+
 	out := adapter.Plan{Reload: strings.Join(p.Reload, "; "), Remains: p.Remains}
 	if p.Soon {
 		out.Again = retryInterval
@@ -286,6 +273,22 @@ func (a *Adapter) Plan(pools adapter.Pools, actual adapter.Actual) adapter.Plan 
 	}
 	a.planOldSessions(&out, seen.at)
 	return out
+}
+
+// definition identifies what the files say about a backend.
+type definition struct {
+	text string    // of its part of the generated file
+	main time.Time // when the main file, with its defaults, was modified
+}
+
+func (a *Adapter) definitionOf(be config.Backend) definition {
+	return definition{a.rendered.backends[be.Name].part, a.main.modified}
+}
+
+// isInSync reports whether a plan has found the running backend as it is now defined.
+func (a *Adapter) isInSync(be config.Backend) bool {
+	found, ok := a.learned.inSync[be.Name]
+	return ok && found == a.definitionOf(be)
 }
 
 // mainFile is the main configuration. It is read again when it changes.
@@ -319,20 +322,6 @@ func (m *mainFile) read() {
 	})
 }
 
-// health returns what HAProxy reports about a server.
-func health(s plan.Server) adapter.Health {
-	switch {
-	case s.InMaint():
-		return adapter.HealthUnknown
-	case !s.Up(): // also without its own check: by its agent, or by the server that it tracks
-		return adapter.Down
-	case s.HealthKnown():
-		return adapter.Up
-	default:
-		return adapter.HealthUnknown
-	}
-}
-
 // Lint returns advice about the main configuration.
 func (a *Adapter) Lint() []string {
 	text, err := textfile.ReadFile(a.cfg.HAProxy.Main)
@@ -342,4 +331,7 @@ func (a *Adapter) Lint() []string {
 	return lint(conf.Parse(string(text)), a.cfg)
 }
 
-var _ adapter.Adapter = (*Adapter)(nil)
+var (
+	_ adapter.Adapter       = (*Adapter)(nil)
+	_ adapter.PartialReader = (*Adapter)(nil)
+)

@@ -78,7 +78,8 @@ func (a *Adapter) trackManual(step plan.Step, err error) {
 	case err != nil:
 		// Other failed steps are not recorded.
 	case step.Kind == plan.Weight:
-		m.Weights[step.Ref] = serversIn(a.rendered.sections)[step.Ref].Weight
+		backend := a.rendered.backends[step.Backend].Section
+		m.Weights[step.Ref] = serversIn([]conf.Section{backend})[step.Ref].Weight
 	case step.Kind == plan.Return:
 		delete(m.Parked, step.Ref)
 	case step.Kind == plan.Add, step.Kind == plan.Delete:

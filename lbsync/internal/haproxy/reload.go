@@ -33,7 +33,7 @@ func (a *Adapter) Reload(ctx context.Context, cause adapter.Cause) error {
 	// Refuse a reload that cannot work. If the worker of the last reload has not read the generated
 	// file, the next worker will not read it either.
 	if workerKnown && before.instance == a.loadedWorker {
-		if why := a.whyUnread(ctx, before.servers); why != "" {
+		if why := a.whyUnread(ctx, a.everything(), before.servers); why != "" {
 			return fmt.Errorf("%w: %s", reload.ErrNotRead, why)
 		}
 	}
@@ -98,7 +98,7 @@ func (a *Adapter) snapshot(ctx context.Context) snapshot {
 	if a.socket == nil {
 		return snapshot{}
 	}
-	info, servers, err := a.servers(ctx)
+	info, servers, err := a.servers(ctx, a.everything())
 	if err != nil {
 		return snapshot{}
 	}
@@ -109,7 +109,7 @@ func (a *Adapter) snapshot(ctx context.Context) snapshot {
 // down before.
 func (a *Adapter) awaitWorker(ctx context.Context, before snapshot) error {
 	for {
-		info, servers, err := a.readServers(ctx)
+		info, servers, err := a.readServers(ctx, a.everything())
 		if err == nil && info.Instance != before.instance {
 			a.replacedWorker = before.instance
 			a.loadedWorker = info.Instance

@@ -404,8 +404,9 @@ func (t targetState) applied(service string, gen uint64) (v verdict, final bool)
 
 // actualOf returns the servers of the load balancer for those of a service.
 func (t targetState) actualOf(service string, servers []pool.Server) []adapter.ActualServer {
-	return slices.DeleteFunc(slices.Clone(t.actual.Servers), func(a adapter.ActualServer) bool {
-		return a.Service != service || !slices.ContainsFunc(servers, func(s pool.Server) bool { return s.Name == a.Name })
+	own := slices.Clone(serversByService(t.actual.Servers)[service])
+	return slices.DeleteFunc(own, func(a adapter.ActualServer) bool {
+		return !slices.ContainsFunc(servers, func(s pool.Server) bool { return s.Name == a.Name })
 	})
 }
 

@@ -9,9 +9,12 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
 
+	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/client"
+	"github.com/gossip/gossip/agent/guard"
 	"github.com/gossip/gossip/lbsync/internal/apply"
 	"github.com/gossip/gossip/lbsync/internal/decide"
+	"github.com/gossip/gossip/lbsync/internal/pool"
 	"github.com/gossip/gossip/lbsync/internal/requests"
 	"github.com/gossip/gossip/lbsync/internal/source"
 )
@@ -138,6 +141,26 @@ func replaceGauges(g *prometheus.GaugeVec, rest prometheus.Labels, key string, v
 	}
 }
 
+// setServiceGauges sets a gauge of a service for each label that has a count, and deletes it for the
+// other labels. replaceGauges would search the gauges of all services.
+func setServiceGauges[L ~string](g *prometheus.GaugeVec, service string, labels []L, counts map[L]int) {
+	for _, label := range labels {
+		if n := counts[label]; n > 0 {
+			g.WithLabelValues(service, string(label)).Set(float64(n))
+		} else {
+			g.DeleteLabelValues(service, string(label))
+		}
+	}
+}
+
+// The labels of lbsync_held_removals and lbsync_servers.
+var (
+	holdRules = []guard.Rule{
+		guard.RuleView, guard.RuleBudget, guard.RuleFloor, guard.RuleOperator, decide.RuleServing, decide.RuleWhileUp,
+	}
+	serverStates = []pool.State{pool.Probation, pool.Active, pool.Suspect, pool.Draining}
+)
+
 func (m *Metrics) agent(view client.View) {
 	m.sourceUp.WithLabelValues().Set(boolToFloat(view.Connected))
 	m.isolated.WithLabelValues().Set(boolToFloat(source.Isolation(view) != ""))
@@ -156,11 +179,11 @@ func (m *Metrics) service(st decide.Status) {
 	name := st.Service.Name
 	labels := prometheus.Labels{"service": name}
 
-	held := map[string]int{}
+	held := map[guard.Rule]int{}
 	for _, h := range st.Held {
-		held[string(h.Rule)]++
+		held[h.Rule]++
 	}
-	replaceGauges(m.held, labels, "reason", held)
+	setServiceGauges(m.held, name, holdRules, held)
 	m.refused.WithLabelValues(name).Set(float64(len(st.Refused)))
 
 	if f := st.Failover; f != nil {
@@ -174,15 +197,15 @@ func (m *Metrics) service(st decide.Status) {
 	if !st.Known {
 		return
 	}
-	states := map[string]int{}
+	states := map[pool.State]int{}
 	ready := 0
 	for _, srv := range st.Service.Servers {
-		states[string(srv.State)]++
+		states[srv.State]++
 		if !srv.Draining() {
 			ready++
 		}
 	}
-	replaceGauges(m.servers, labels, "state", states)
+	setServiceGauges(m.servers, name, serverStates, states)
 	m.desired.WithLabelValues(name).Set(float64(ready))
 }
 
@@ -222,10 +245,15 @@ func (m *Metrics) up(id string, servers map[string]int) {
 
 // count adds the new requests of the servers of a service.
 func (m *Metrics) count(id, service string, servers requests.Counts) {
-	for _, c := range servers {
-		m.requests.WithLabelValues(id, service).Add(float64(c.Total))
-		m.failedRequests.WithLabelValues(id, service).Add(float64(c.Errors))
+	if len(servers) == 0 {
+		return // nothing counts its requests
 	}
+	var sum api.RequestCount
+	for _, c := range servers {
+		sum = sum.Add(c)
+	}
+	m.requests.WithLabelValues(id, service).Add(float64(sum.Total))
+	m.failedRequests.WithLabelValues(id, service).Add(float64(sum.Errors))
 }
 
 func boolToFloat(b bool) float64 {

@@ -144,14 +144,12 @@ func (l *Loop) problems() []api.BalancerProblem {
 		}
 		w.mu.Unlock()
 		t.unsaved = l.saver.fault()
-		for _, s := range l.cfg.Services {
-			if slices.Contains(w.Config().Services, s.Name) {
-				t.services = append(t.services, serviceFacts{
-					Service: s,
-					Status:  l.decider.Status(s.Name),
-					offered: func() bool { return offered(l.view.Members, source.Published(s)) },
-				})
-			}
+		for _, s := range w.services {
+			t.services = append(t.services, serviceFacts{
+				Service: s,
+				Status:  l.decider.Status(s.Name),
+				offered: func() bool { return offered(l.view.Members, source.Published(s)) },
+			})
 		}
 
 		list = append(list, t.problems()...)

@@ -2,8 +2,8 @@
 // decide for the servers of each service, and saves them. Each target follows on its own
 // goroutine, so that a target that fails or hangs does not delay others.
 //
-// Events only wake the loop: it always compares the complete state. It also does so once per
-// resync interval.
+// Events only wake the loop: it compares states, and so finds what has changed. Once per resync
+// interval, each target also compares all servers of its load balancer.
 package reconcile
 
 import (
@@ -271,6 +271,9 @@ func (l *Loop) step(view client.View, changes *changeLog) time.Time {
 
 	l.shared.setCommon(l.common)
 	for _, st := range statuses {
+		if st.Repeated {
+			continue
+		}
 		changes.status(l.log, st)
 		l.metrics.service(st)
 		if !st.Known {
@@ -395,7 +398,7 @@ func (l *Loop) permit(ctx context.Context, t Updater) (func(), error) {
 // Resync makes the loop and every target compare everything now.
 func (l *Loop) Resync() {
 	l.wake()
-	l.shared.wakeAll()
+	l.shared.requestResync()
 }
 
 func (l *Loop) wake() {

@@ -79,7 +79,7 @@ func (l *Loop) rates(service string, now time.Time) api.BalancerAnswer {
 			continue
 		}
 
-		allBackendsCount := w.sample.missing[s.Name] == ""
+		allBackendsCount := w.sample.services[s.Name].missing == ""
 		for _, m := range l.view.Members {
 			if m.Site != "" {
 				continue // a member of another site

@@ -31,9 +31,14 @@ type totals struct {
 type sample struct {
 	err      error
 	instance string // identifies the process of the load balancer
-	servers  map[counterKey]reading
-	missing  map[string]string    // by service: a pool that has no counters
-	waiting  map[[2]string]uint64 // by service and member: requests that may await their response
+	services map[string]serviceSample
+}
+
+// serviceSample is the last read of the counters of a service.
+type serviceSample struct {
+	servers map[counterKey]reading
+	missing string            // a pool that has no counters
+	waiting map[string]uint64 // by member: requests that may await their response
 }
 
 // counterKey identifies the counters of a server in a sample.
@@ -191,41 +196,28 @@ func (w *worker) noteCounters(actual adapter.Actual, err error) {
 		return
 	}
 
-	before := w.sample
-	w.sample = sample{
-		instance: actual.Instance,
-		servers:  map[counterKey]reading{},
-		missing:  map[string]string{},
-		waiting:  map[[2]string]uint64{},
+	newProcess := w.sample.services == nil || actual.Instance != w.sample.instance
+	if newProcess {
+		w.sample = sample{instance: actual.Instance, services: map[string]serviceSample{}}
 	}
 
-	// Group the servers by service, and note the backends that have no counters.
-	servers := map[string][]adapter.ActualServer{}
-	for _, srv := range actual.Servers {
-		if srv.Counters.ID == "" {
-			w.sample.missing[srv.Service] = srv.Pool
-		} else {
-			servers[srv.Service] = append(servers[srv.Service], srv)
-		}
-	}
-
-	for _, s := range w.loop.cfg.Services {
-		if slices.Contains(w.Config().Services, s.Name) {
-			w.countService(s, servers[s.Name], before)
+	servers := serversByService(actual.Servers)
+	for _, s := range w.services {
+		// A service that was not read must not seem to have had no requests.
+		if newProcess || !actual.Skipped[s.Name] {
+			w.countService(s, servers[s.Name], newProcess)
 		}
 	}
 }
 
-// countService counts the requests that the servers of one service have handled since the sample
-// before. It adds them to the totals of their members, the recent requests and the metrics, and
+// countService counts the requests that the servers of one service have handled since its last
+// sample. It adds them to the totals of their members, the recent requests and the metrics, and
 // stores the new readings in w.sample. The caller holds loop.mu.
-func (w *worker) countService(s config.Service, servers []adapter.ActualServer, before sample) {
+func (w *worker) countService(s config.Service, servers []adapter.ActualServer, newProcess bool) {
 	l := w.loop
 	now := time.Now()
-	members := map[string]string{} // by server
-	for _, i := range l.decider.Kept(s.Name).Instances {
-		members[i.Server.Name] = i.Server.Member
-	}
+	before := w.sample.services[s.Name]
+	after := serviceSample{servers: make(map[counterKey]reading, len(servers)), waiting: map[string]uint64{}}
 	sums := l.responses[source.Published(s)]
 	if sums == nil {
 		sums = map[string]totals{}
@@ -236,12 +228,16 @@ func (w *worker) countService(s config.Service, servers []adapter.ActualServer, 
 	var failed int64
 	var unconnected int64 // requests that got no connection to a server that passes its check
 	for _, srv := range servers {
+		if srv.Counters.ID == "" {
+			after.missing = srv.Pool
+			continue
+		}
+
 		key := counterKey{srv.Pool, srv.Name, srv.Counters.ID}
 		last, known := before.servers[key]
 		// Start counting from the present values if they include requests of unknown age: when a
 		// process is read for the first time, or a new server inherits the counters of a former
 		// one.
-		newProcess := before.instance != w.sample.instance
 		inherited := !known && srv.Counters.Shared
 		if newProcess || inherited {
 			last = baseline(srv.Counters)
@@ -253,12 +249,12 @@ func (w *worker) countService(s config.Service, servers []adapter.ActualServer, 
 		inUse := !srv.Draining && !srv.Out
 		current := last
 		got, sent := current.advance(srv.Counters, inUse)
-		w.sample.servers[key] = current
+		after.servers[key] = current
 		failed += int64(got.Errors)
 		counts[srv.Name] = counts[srv.Name].Add(got)
 
 		// Add the requests to the totals of the member that runs the server.
-		if member := members[srv.Name]; member != "" {
+		if member := l.decider.MemberOf(s.Name, srv.Name); member != "" {
 			t := sums[member]
 			t.Node = member
 			t.Total += got.Total
@@ -266,9 +262,10 @@ func (w *worker) countService(s config.Service, servers []adapter.ActualServer, 
 			t.Sent += sent
 			t.seen = now
 			sums[member] = t
-			w.sample.waiting[[2]string{s.Name, member}] += uint64(current.waiting)
+			after.waiting[member] += uint64(current.waiting)
 		}
 	}
+	w.sample.services[s.Name] = after
 	maps.DeleteFunc(sums, func(_ string, t totals) bool { return now.Sub(t.seen) > totalsLife })
 
 	// Add the requests of all servers to the recent ones, and to the metrics.
@@ -304,15 +301,16 @@ func (l *Loop) targetsOf(published string) iter.Seq2[config.Service, *worker] {
 // uncounted returns why a target has no counters for a published service, or "". The caller holds mu.
 func (l *Loop) uncounted(service string) (why string) {
 	for s, w := range l.targetsOf(service) {
+		missing := w.sample.services[s.Name].missing
 		switch {
 		case !w.hasCounters():
 			why = cmp.Or(why, w.ID()+" counts no responses: that requires HAProxy with a runtime block")
 		case w.sample.err != nil:
 			why = w.ID() + ": " + w.sample.err.Error()
-		case w.sample.servers == nil:
+		case w.sample.services == nil:
 			why = cmp.Or(why, w.ID()+" was not read yet")
-		case w.sample.missing[s.Name] != "":
-			why = cmp.Or(why, w.ID()+": backend "+w.sample.missing[s.Name]+" counts no responses: that requires mode http")
+		case missing != "":
+			why = cmp.Or(why, w.ID()+": backend "+missing+" counts no responses: that requires mode http")
 		}
 	}
 	return why
@@ -344,7 +342,7 @@ func (l *Loop) countResponses(service string, open *question) api.BalancerAnswer
 		r.Tracked = true
 		for s, w := range l.targetsOf(service) {
 			r.Tracked = r.Tracked && w.sample.err == nil
-			r.Waiting += w.sample.waiting[[2]string{s.Name, member}]
+			r.Waiting += w.sample.services[s.Name].waiting[member]
 		}
 		list = append(list, r)
 	}

@@ -27,6 +27,7 @@ type sharedState struct {
 	sets           map[string]desiredSet
 	common         common
 	commonGen      uint64 // generation of common
+	resyncs        uint64 // calls of requestResync
 	changed        chan struct{}
 	targets        map[string]observed  // by target ID
 	observedChange chan struct{}        // signals a change of targets; capacity 1
@@ -77,10 +78,11 @@ func (b *sharedState) wake() {
 	b.changed = make(chan struct{})
 }
 
-// wakeAll wakes the targets without a change.
-func (b *sharedState) wakeAll() {
+// requestResync wakes the targets, and makes each compare everything.
+func (b *sharedState) requestResync() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	b.resyncs++
 	b.wake()
 }
 
@@ -89,6 +91,7 @@ type desiredState struct {
 	sets      map[string]desiredSet // the services of the target
 	common    common
 	commonGen uint64
+	resyncs   uint64
 	waits     string // why it is not complete yet, as a clause; empty if it is
 }
 
@@ -130,7 +133,7 @@ func (b *sharedState) watch(t Updater) (desiredState, <-chan struct{}) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 
-	o := desiredState{sets: map[string]desiredSet{}, common: b.common, commonGen: b.commonGen}
+	o := desiredState{sets: map[string]desiredSet{}, common: b.common, commonGen: b.commonGen, resyncs: b.resyncs}
 	services := t.Config().Services
 	// Only a target that reads entries, or has no service to wait for, waits for the common input.
 	if len(t.Traits().Entries) > 0 || len(services) == 0 {
@@ -187,38 +190,56 @@ func (b *sharedState) facts(cfg *config.Config) map[string]decide.Facts {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 
+	// Gen becomes the oldest generation that a target has applied. Counted stays true only if all
+	// targets report sessions. Checked becomes true if any target has health checks.
 	out := make(map[string]decide.Facts, len(cfg.Services))
 	for _, s := range cfg.Services {
-		// Gen becomes the oldest generation that a target has applied. Counted stays true only if
-		// all targets report sessions. Checked becomes true if any target has health checks.
-		facts := decide.Facts{Gen: math.MaxUint64, Counted: true, Servers: map[string]instance.Fact{}}
-		for _, t := range cfg.Targets {
-			if !slices.Contains(t.Services, s.Name) {
+		out[s.Name] = decide.Facts{Gen: math.MaxUint64, Counted: true, Servers: map[string]instance.Fact{}}
+	}
+
+	for _, t := range cfg.Targets {
+		found, reported := b.targets[t.ID()]
+		mayReportChecks := t.HAProxy != nil && t.HAProxy.Runtime.Socket != ""
+		servers := serversByService(found.actual.Servers)
+		for _, service := range t.Services {
+			facts, configured := out[service]
+			if !configured {
 				continue
 			}
-
-			found, reported := b.targets[t.ID()]
-			mayReportChecks := t.HAProxy != nil && t.HAProxy.Runtime.Socket != ""
 			if !reported && mayReportChecks {
 				facts.Checked = true // assume health checks until its first report
 			}
-			facts.Gen = min(facts.Gen, found.gens[s.Name])
+			facts.Gen = min(facts.Gen, found.gens[service])
 			facts.Counted = facts.Counted && found.runtime
-			for _, srv := range found.actual.Servers {
-				if srv.Service == s.Name {
-					facts.Servers[srv.Name] = merge(facts.Servers[srv.Name], srv)
-					facts.Checked = facts.Checked || srv.Health != adapter.HealthUnknown
-				}
+			for _, srv := range servers[service] {
+				facts.Servers[srv.Name] = merge(facts.Servers[srv.Name], srv)
+				facts.Checked = facts.Checked || srv.Health != adapter.HealthUnknown
 			}
+			out[service] = facts
 		}
+	}
 
-		if !facts.Counted { // some load balancer does not report its sessions
-			for name, f := range facts.Servers {
-				f.Sessions = -1 // unknown
-				facts.Servers[name] = f
-			}
+	for _, facts := range out {
+		if facts.Counted {
+			continue
 		}
-		out[s.Name] = facts
+		for name, f := range facts.Servers { // some load balancer does not report its sessions
+			f.Sessions = -1 // unknown
+			facts.Servers[name] = f
+		}
+	}
+	return out
+}
+
+// serversByService groups a list of servers that is sorted by pool. Do not modify the result.
+func serversByService(servers []adapter.ActualServer) map[string][]adapter.ActualServer {
+	out := map[string][]adapter.ActualServer{}
+	for _, list := range splitByPool(servers) {
+		service := list[0].Service
+		if earlier := out[service]; earlier != nil {
+			list = slices.Concat(earlier, list)
+		}
+		out[service] = list
 	}
 	return out
 }

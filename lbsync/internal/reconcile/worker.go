@@ -8,6 +8,7 @@ import (
 	"maps"
 	"math/rand/v2"
 	"os"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -15,6 +16,7 @@ import (
 
 	"github.com/gossip/gossip/agent/rate"
 	"github.com/gossip/gossip/lbsync/internal/apply"
+	"github.com/gossip/gossip/lbsync/internal/config"
 	"github.com/gossip/gossip/lbsync/internal/decide"
 	"github.com/gossip/gossip/lbsync/internal/reload"
 	"github.com/gossip/gossip/lbsync/internal/sockets"
@@ -63,12 +65,13 @@ const (
 // delays no other. Each update of the target, from its files to the reload, is called a pass.
 type worker struct {
 	Updater
-	loop    *Loop
-	log     *slog.Logger
-	reloads rate.Bucket
-	count   chan struct{} // requests a read of the counters; capacity 1
-	ended   chan struct{} // closed when follow has returned
-	stalled atomic.Bool   // the pass has waited diskStall for the disk
+	loop     *Loop
+	services []config.Service // those of the target
+	log      *slog.Logger
+	reloads  rate.Bucket
+	count    chan struct{} // requests a read of the counters; capacity 1
+	ended    chan struct{} // closed when follow has returned
+	stalled  atomic.Bool   // the pass has waited diskStall for the disk
 
 	// Guarded by loop.mu.
 	sample  sample
@@ -92,6 +95,7 @@ type worker struct {
 	changes       changeLog
 	emptyServices string // services without servers, as clauses
 	failed        failedReload
+	schedule      schedule
 }
 
 // refusal is the last pass in which a template, its check or the reload has failed. The status keeps
@@ -128,15 +132,17 @@ func (w *worker) mainFileVersion() string {
 
 func (l *Loop) newWorker(t Updater) *worker {
 	cfg := t.Config()
+	unused := func(s config.Service) bool { return !slices.Contains(cfg.Services, s.Name) }
 	return &worker{
-		Updater: t,
-		loop:    l,
-		log:     l.log.With("target", t.ID()),
-		status:  TargetStatus{Target: t.ID(), State: Waiting, Since: time.Now()},
-		count:   make(chan struct{}, 1),
-		ended:   make(chan struct{}),
-		recent:  map[string]*recent{},
-		reloads: rate.Bucket{PerSecond: 1 / cfg.Reload.MinInterval.Seconds(), Burst: float64(max(cfg.Reload.Burst, 1))},
+		Updater:  t,
+		loop:     l,
+		services: slices.DeleteFunc(slices.Clone(l.cfg.Services), unused),
+		log:      l.log.With("target", t.ID()),
+		status:   TargetStatus{Target: t.ID(), State: Waiting, Since: time.Now()},
+		count:    make(chan struct{}, 1),
+		ended:    make(chan struct{}),
+		recent:   map[string]*recent{},
+		reloads:  rate.Bucket{PerSecond: 1 / cfg.Reload.MinInterval.Seconds(), Burst: float64(max(cfg.Reload.Burst, 1))},
 	}
 }
 
@@ -166,12 +172,13 @@ func (w *worker) follow(ctx context.Context) {
 				s.Waits = "until " + heldUntil.UTC().Format(time.RFC3339)
 			})
 			next = heldUntil
+			w.schedule.resyncNow() // an operator may change anything meanwhile
 		case input.waits != "":
 			w.set(func(s *TargetStatus) { s.Waits = input.waits })
 		case w.loop.dryRun:
 			w.preview(ctx, input)
 		default:
-			next = w.pass(ctx, input, next)
+			next = w.pass(ctx, input)
 			if next.IsZero() {
 				return // ctx has ended
 			}
@@ -190,15 +197,13 @@ func (w *worker) sleep(ctx context.Context, next time.Time, changed <-chan struc
 	timer := time.NewTimer(max(time.Until(next), 0))
 	defer timer.Stop()
 
-	var probe <-chan time.Time
-	if every := w.Traits().Probe; every > 0 {
-		ticker := time.NewTicker(every)
-		defer ticker.Stop()
-		probe = ticker.C
-	}
-
 	var took time.Duration // duration of the last urgent read
 	for {
+		var probe <-chan time.Time
+		if every := w.Traits().Probe; every > 0 {
+			probe = time.After(w.schedule.untilProbe(time.Now(), every))
+		}
+
 		// While an update of a service waits for this load balancer, read it often, but for at most
 		// a fifth of the time.
 		var urgent <-chan time.Time
@@ -208,7 +213,7 @@ func (w *worker) sleep(ctx context.Context, next time.Time, changed <-chan struc
 		select {
 		case <-urgent:
 			start := time.Now()
-			actual, err := w.Read(ctx)
+			actual, err := w.readPart(ctx, false)
 			took = time.Since(start)
 			if err == nil {
 				if actual.Instance != w.instance {
@@ -236,7 +241,8 @@ func (w *worker) sleep(ctx context.Context, next time.Time, changed <-chan struc
 // pass, or its main file has changed after a failed reload. Otherwise it updates the health of the
 // servers.
 func (w *worker) needsPass(ctx context.Context) bool {
-	actual, err := w.Read(ctx)
+	withOthers := w.schedule.beginProbe(time.Now(), len(w.loop.shared.observedOf(w.ID()).actual.Servers))
+	actual, err := w.readPart(ctx, withOthers)
 	w.noteRead(actual, err)
 	if err != nil && !errors.Is(err, reload.ErrNotRunning) {
 		return false
@@ -259,10 +265,10 @@ func (w *worker) needsPass(ctx context.Context) bool {
 }
 
 // pass updates the target once, and returns the time of the following pass. After a success, that
-// is no later than the argument next. After a failure, it is when the back-off ends. It is zero if
+// is no later than the next resync. After a failure, it is when the back-off ends. It is zero if
 // the end of ctx has interrupted the pass.
-func (w *worker) pass(ctx context.Context, input desiredState, next time.Time) time.Time {
-	res, err := w.Apply(ctx, input.pools(), w.permission(ctx))
+func (w *worker) pass(ctx context.Context, input desiredState) time.Time {
+	res, err := w.update(ctx, input)
 	w.stalled.Store(false)
 	incomplete := err != nil || res.Waits != ""
 	if ctx.Err() != nil && incomplete {
@@ -280,6 +286,7 @@ func (w *worker) pass(ctx context.Context, input desiredState, next time.Time) t
 	}
 	w.report(input, res, err)
 	if err != nil {
+		w.schedule.resyncNow()
 		return w.backOff(err)
 	}
 
@@ -293,6 +300,7 @@ func (w *worker) pass(ctx context.Context, input desiredState, next time.Time) t
 
 	// A server on probation waits for its health check, and a draining one for its sessions to end.
 	// If a Runtime API shows these, look again soon, at intervals that double up to maxWatch.
+	next := w.schedule.resyncAt
 	if w.Traits().Runtime && input.inTransition() {
 		interval := min(minWatch<<min(w.watched, 10), maxWatch)
 		next = decide.Earlier(next, time.Now().Add(interval))

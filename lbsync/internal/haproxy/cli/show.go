@@ -3,6 +3,7 @@ package cli
 import (
 	"errors"
 	"fmt"
+	"iter"
 	"net/netip"
 	"slices"
 	"strconv"
@@ -71,9 +72,9 @@ type row struct {
 }
 
 // parseTable parses a table: a header that begins with "# ", and rows that may be shorter than it.
-// It fails if one of the columns is missing. split divides a line into fields, and command is for
-// errors.
-func parseTable(command, text string, split func(string) []string, columns ...string) ([]row, error) {
+// It fails if one of the columns is missing. split appends the fields of a line to a list, and command
+// is for errors. Each row is valid only until the next one, which reuses its list.
+func parseTable(command, text string, split splitter, columns ...string) (iter.Seq[row], error) {
 	first, rest, _ := strings.Cut(text, "\n")
 	names, ok := strings.CutPrefix(first, "# ")
 	if !ok {
@@ -81,7 +82,7 @@ func parseTable(command, text string, split func(string) []string, columns ...st
 	}
 
 	index := map[string]int{}
-	for i, name := range split(strings.TrimSpace(names)) {
+	for i, name := range split(nil, strings.TrimSpace(names)) {
 		if _, ok := index[name]; !ok {
 			index[name] = i
 		}
@@ -92,14 +93,26 @@ func parseTable(command, text string, split func(string) []string, columns ...st
 		}
 	}
 
-	var all []row
-	for line := range strings.Lines(rest) {
-		line = strings.TrimSpace(line)
-		if line != "" {
-			all = append(all, row{index, split(line)})
+	rows := func(yield func(row) bool) {
+		fields := make([]string, 0, len(index)+1)
+		for line := range strings.Lines(rest) {
+			line = strings.TrimSpace(line)
+			if line == "" {
+				continue
+			}
+			fields = split(fields[:0], line)
+			if !yield(row{index, fields}) {
+				return
+			}
 		}
 	}
-	return all, nil
+	return rows, nil
+}
+
+type splitter func(fields []string, line string) []string
+
+func splitWords(fields []string, line string) []string {
+	return slices.AppendSeq(fields, strings.FieldsSeq(line))
 }
 
 // get returns a field; empty if it is missing.
@@ -111,7 +124,16 @@ func (r row) get(column string) string {
 }
 
 func (r row) number(column string) int {
-	n, _ := strconv.Atoi(r.get(column)) // empty and "-" are 0
+	return int(r.counter(column))
+}
+
+// counter returns the number in a field. Empty and "-" are 0.
+func (r row) counter(column string) int64 {
+	text := r.get(column)
+	if text == "" {
+		return 0 // it is common, and ParseInt would allocate an error
+	}
+	n, _ := strconv.ParseInt(text, 10, 64)
 	return n
 }
 
@@ -125,7 +147,7 @@ func ParseServersState(reply string) ([]ServerState, error) {
 		return nil, fmt.Errorf("%w: show servers state begins with %.40q", ErrFormat, version)
 	}
 
-	table, err := parseTable("show servers state", rest, strings.Fields,
+	table, err := parseTable("show servers state", rest, splitWords,
 		"be_name", "srv_id", "be_id", "srv_name", "srv_addr", "srv_port",
 		"srv_op_state", "srv_admin_state", "srv_uweight", "srv_iweight")
 	if err != nil {
@@ -133,7 +155,7 @@ func ParseServersState(reply string) ([]ServerState, error) {
 	}
 
 	var all []ServerState
-	for _, r := range table {
+	for r := range table {
 		s := ServerState{
 			Backend:     r.get("be_name"),
 			Name:        r.get("srv_name"),
@@ -170,12 +192,12 @@ type ServerConn struct {
 
 // ParseServersConn parses `show servers conn`.
 func ParseServersConn(reply string) ([]ServerConn, error) {
-	table, err := parseTable("show servers conn", reply, strings.Fields, "bkname/svname", "used_cur")
+	table, err := parseTable("show servers conn", reply, splitWords, "bkname/svname", "used_cur")
 	if err != nil {
 		return nil, err
 	}
 	var all []ServerConn
-	for _, r := range table {
+	for r := range table {
 		backend, server, ok := strings.Cut(r.get("bkname/svname"), "/")
 		used, err := strconv.Atoi(r.get("used_cur"))
 		if !ok || err != nil {
@@ -223,8 +245,7 @@ func requests(r row) Requests {
 
 	sum := func(columns ...string) (total int64) {
 		for _, column := range columns {
-			n, _ := strconv.ParseInt(r.get(column), 10, 64)
-			total += n
+			total += r.counter(column)
 		}
 		return total
 	}
@@ -251,7 +272,7 @@ func ParseStat(reply string) ([]ServerStat, error) {
 	}
 
 	var all []ServerStat
-	for _, r := range table {
+	for r := range table {
 		s := ServerStat{
 			Ref:      Ref{r.get("pxname"), r.get("svname")},
 			Backup:   r.get("bck") == "1",
@@ -288,12 +309,7 @@ func lastCheck(r row) string {
 }
 
 // splitCSV splits a line of comma-separated values, of which some are quoted.
-func splitCSV(line string) []string {
-	if !strings.Contains(line, `"`) {
-		return strings.Split(line, ",")
-	}
-
-	var out []string
+func splitCSV(fields []string, line string) []string {
 	quoted := false
 	start := 0
 	for i := range len(line) {
@@ -301,11 +317,11 @@ func splitCSV(line string) []string {
 		case line[i] == '"':
 			quoted = !quoted
 		case line[i] == ',' && !quoted:
-			out = append(out, line[start:i])
+			fields = append(fields, line[start:i])
 			start = i + 1
 		}
 	}
-	return append(out, line[start:])
+	return append(fields, line[start:])
 }
 
 // Info identifies a process.

@@ -4,8 +4,6 @@
 package conf
 
 import (
-	"crypto/sha256"
-	"encoding/hex"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -102,6 +100,23 @@ func Parse(text string) []Section {
 		}
 	}
 	return all
+}
+
+// Parts cuts a configuration before the headings of backends. The parts have the same sections as
+// the whole, apart from the numbers of their lines.
+func Parts(text string) (parts []string) {
+	start := 0
+	at := 0
+	continued := false
+	for line := range strings.Lines(text) {
+		if at > start && !continued && strings.HasPrefix(line, "backend ") {
+			parts = append(parts, text[start:at])
+			start = at
+		}
+		continued = strings.HasSuffix(strings.TrimRight(line, "\r\n"), `\`)
+		at += len(line)
+	}
+	return append(parts, text[start:])
 }
 
 // isDirective reports whether the first word of a line is a directive although it is also the
@@ -341,12 +356,13 @@ type Managed struct {
 	Options []string
 }
 
-// Structure returns a hash of everything that requires a reload: all except comments, blanks and
-// the servers of managed backends.
+// Structure returns a text with everything that requires a reload: all except comments, blanks and
+// the servers of managed backends. The texts of consecutive sections add up. Their hash is saved, so
+// another form would cause a reload after an upgrade.
 func Structure(sections []Section, managed map[string]Managed) string {
-	h := sha256.New()
+	var text strings.Builder
 	for _, s := range sections {
-		_, _ = fmt.Fprintf(h, "%q %q %q\n", s.Kind, s.Name, s.From)
+		fmt.Fprintf(&text, "%q %q %q\n", s.Kind, s.Name, s.From)
 
 		// If servers change at runtime, only a part of each server line counts: its form.
 		how := managed[s.Name]
@@ -362,17 +378,17 @@ func Structure(sections []Section, managed map[string]Managed) string {
 			if changesAtRuntime && l.Is("server") && len(l.Words) >= 3 {
 				serverForms = append(serverForms, serverStructure(l, how.Keep))
 			} else {
-				_, _ = fmt.Fprintf(h, " %q\n", l.Words)
+				fmt.Fprintf(&text, " %q\n", l.Words)
 			}
 		}
 
-		// Hash each distinct form of a server once, so that their number and order do not matter.
+		// Write each distinct form of a server once, so that their number and order do not matter.
 		slices.Sort(serverForms)
 		for _, o := range slices.Compact(serverForms) {
-			_, _ = fmt.Fprintf(h, " servers %s\n", o)
+			fmt.Fprintf(&text, " servers %s\n", o)
 		}
 	}
-	return hex.EncodeToString(h.Sum(nil))
+	return text.String()
 }
 
 // serverStructure returns the part of a server line that requires a reload.

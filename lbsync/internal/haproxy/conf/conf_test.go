@@ -146,6 +146,7 @@ func FuzzParse(f *testing.F) {
 	f.Add(sample)
 	f.Add("backend a\n server \"x")
 	f.Add("\\\n\\")
+	f.Add("backend a\n description \\\r\nbackend b\nbackend c\n")
 	f.Fuzz(func(t *testing.T, text string) {
 		sections := Parse(text)
 		for _, s := range sections {
@@ -160,8 +161,12 @@ func FuzzParse(f *testing.F) {
 				}
 			}
 		}
-		if Structure(sections, nil) != Structure(Parse(text), nil) {
-			t.Error("two structures")
+		ofParts := ""
+		for _, part := range Parts(text) {
+			ofParts += Structure(Parse(part), nil)
+		}
+		if whole := Structure(sections, nil); ofParts != whole {
+			t.Errorf("the parts have the structure\n%s\nand the whole\n%s", ofParts, whole)
 		}
 	})
 }

@@ -149,12 +149,15 @@ type Plan struct {
 	Remains []string
 	// Soon means to try again soon because of them.
 	Soon bool
+	// Unfinished are the backends with a step, a reason for a reload, or a server that remains.
+	Unfinished map[string]bool
 }
 
 // Make returns the plan that changes the servers that HAProxy has into the wanted ones.
 func Make(want []Backend, have Actual, known Known) Plan {
-	m := planner{known: known}
+	m := planner{known: known, Plan: Plan{Unfinished: map[string]bool{}}}
 	for _, b := range want {
+		m.backend = b.Name
 		servers, ok := have[b.Name]
 		if !ok {
 			m.reload("backend %s is new", b.Name)
@@ -173,20 +176,22 @@ var rank = map[Kind]int{Weight: 0, Move: 0, Return: 0, Add: 1, Park: 2, Kill: 3,
 type planner struct {
 	Plan
 	known   Known
-	reserve // of the current backend
+	backend string // the current one
+	reserve        // of the current backend
 }
 
 // maxClauses limits the number of reasons, and of remaining servers.
 const maxClauses = 5
 
-// addClause appends a formatted text to a list, unless the list is full.
-func addClause(list *[]string, format string, args ...any) {
+// addClause appends a formatted text about the current backend to a list, unless the list is full.
+func (m *planner) addClause(list *[]string, format string, args ...any) {
+	m.Unfinished[m.backend] = true
 	if len(*list) < maxClauses {
 		*list = append(*list, fmt.Sprintf(format, args...))
 	}
 }
 
-func (m *planner) reload(format string, args ...any) { addClause(&m.Reload, format, args...) }
+func (m *planner) reload(format string, args ...any) { m.addClause(&m.Reload, format, args...) }
 
 // step adds a step, or requires a reload if the step failed too often.
 func (m *planner) step(kind Kind, ref cli.Ref, commands ...cli.Command) {
@@ -195,6 +200,7 @@ func (m *planner) step(kind Kind, ref cli.Ref, commands ...cli.Command) {
 		m.reload("HAProxy repeatedly failed to apply %q to %s at run time", kind, ref)
 		return
 	}
+	m.Unfinished[m.backend] = true
 	m.Steps = append(m.Steps, Step{Attempt: a, Commands: commands, Outage: !m.staying})
 }
 
@@ -440,7 +446,7 @@ func (m *planner) decideMove(b Backend, ref cli.Ref, want conf.Server, got Serve
 
 	moveNow, withProbation := m.requestMove()
 	if !moveNow {
-		addClause(&m.Remains, "%s keeps its old address until another server is up", ref)
+		m.addClause(&m.Remains, "%s keeps its old address until another server is up", ref)
 		m.Soon = true
 	}
 	if !withProbation {
@@ -544,10 +550,10 @@ func (m *planner) remove(b Backend, ref cli.Ref, got Server) {
 		m.handleOpenSessions(b, ref, got)
 		return
 	case !m.known.Dynamic(), m.known.Pinned[ref]:
-		addClause(&m.Remains, "%s stays in maintenance until the next reload", ref)
+		m.addClause(&m.Remains, "%s stays in maintenance until the next reload", ref)
 		return
 	case m.known.Busy[ref]:
-		addClause(&m.Remains, "%s: idle connections", ref)
+		m.addClause(&m.Remains, "%s: idle connections", ref)
 		m.Soon = true
 		return
 	}
@@ -567,7 +573,7 @@ func (m *planner) handleOpenSessions(b Backend, ref cli.Ref, got Server) {
 	if (forced || formerPrimary) && !m.known.Busy[ref] {
 		m.step(Kill, ref, cli.On("shutdown sessions server", ref))
 	}
-	addClause(&m.Remains, "%s: %d sessions", ref, got.Used)
+	m.addClause(&m.Remains, "%s: %d sessions", ref, got.Used)
 	m.Soon = true
 }
 
