@@ -113,6 +113,7 @@ var sections = []section{
 		},
 	},
 	{name: "balancers", tests: []test{{"haproxy", testBalancer("HAProxy")}, {"nginx", testBalancer("nginx")}}},
+	{name: "sync", tests: []test{{"external", (*bench).testSync}}},
 	{
 		name: "scale",
 		long: true,
