@@ -116,6 +116,8 @@ type PartialReader interface {
 // Part selects what ReadPart reads.
 type Part struct {
 	Services []string // their pools are read completely
+	// Unhealthy adds each pool in which a server is down, or was at the last read. Guards need that.
+	Unhealthy bool
 	// Others adds the health and the counters of all other pools. Their sessions may be too few.
 	Others bool
 }

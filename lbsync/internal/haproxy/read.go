@@ -86,7 +86,42 @@ func (a *Adapter) selectPart(part adapter.Part) selection {
 // ReadPart implements adapter.PartialReader.
 func (a *Adapter) ReadPart(ctx context.Context, part adapter.Part) (adapter.Actual, error) {
 	a.main.read()
+	if part.Unhealthy && !part.Others && a.socket != nil {
+		unhealthy, err := a.unhealthyServices(ctx)
+		if err != nil {
+			return adapter.Actual{}, err
+		}
+		part.Services = slices.Concat(part.Services, unhealthy)
+	}
 	return a.read(ctx, a.selectPart(part))
+}
+
+// unhealthyServices returns the services with a server that was down at the last read, or with another
+// number of usable servers than then. That costs one row for each backend.
+func (a *Adapter) unhealthyServices(ctx context.Context) (services []string, err error) {
+	replies, err := a.socket.Query(ctx, cli.ShowBackends())
+	if err != nil {
+		return nil, wrapNotRunning(err)
+	}
+	usable, err := cli.ParseUsable(replies[0])
+	if err != nil {
+		return nil, fmt.Errorf("haproxy at %s: %w", a.cfg.HAProxy.Runtime.Socket, err)
+	}
+
+	for _, be := range a.cfg.HAProxy.Backends {
+		enabled := 0
+		anyDown := false
+		for _, s := range a.described[be.Name] {
+			anyDown = anyDown || s.Health == adapter.Down
+			if !s.Out && !s.Draining {
+				enabled++
+			}
+		}
+		if anyDown || usable[be.Name] != enabled {
+			services = append(services, be.Service)
+		}
+	}
+	return services, nil
 }
 
 // Read returns the state of the running HAProxy. With the Runtime API, that includes its servers.

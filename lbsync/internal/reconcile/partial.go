@@ -13,7 +13,7 @@ import (
 
 const (
 	// serversPerProbe is how many servers the probes read on average. With more, only some probes
-	// read the services that are steady.
+	// read the services that are steady and healthy.
 	serversPerProbe = 1000
 	// maxProbes limits the probes from one such read to the next. The recent requests of package
 	// requests need a read within 15 s.
@@ -75,21 +75,20 @@ func (w *worker) update(ctx context.Context, input desiredState) (apply.Result, 
 	return w.Apply(ctx, input.pools(), w.permission(ctx))
 }
 
-// readPart reads the services for which a decision or an update waits, and with withOthers also the
-// health and the counters of all others. A guard uses only the reports about its own service, so a
-// held removal needs no read of the others.
-func (w *worker) readPart(ctx context.Context, withOthers bool) (adapter.Actual, error) {
+// readPart reads part, and the services for which a decision or an update waits. A guard uses only the
+// reports about its own service, so a held removal needs no read of the others.
+func (w *worker) readPart(ctx context.Context, part adapter.Part) (adapter.Actual, error) {
 	partial, ok := w.Updater.(partialUpdater)
 	if !ok {
 		return w.Read(ctx)
 	}
 
 	input, _ := w.loop.shared.watch(w.Updater)
-	services := input.pools().Services.Unsteady()
+	part.Services = input.pools().Services.Unsteady()
 	for name, urgent := range w.loop.shared.urgentServices() {
 		if urgent {
-			services = append(services, name)
+			part.Services = append(part.Services, name)
 		}
 	}
-	return partial.ReadPart(ctx, adapter.Part{Services: services, Others: withOthers})
+	return partial.ReadPart(ctx, part)
 }

@@ -77,6 +77,8 @@ func (l *largeTarget) ApplyChanges(context.Context, adapter.Pools, apply.Permiss
 
 func (l *largeTarget) ReadPart(_ context.Context, part adapter.Part) (adapter.Actual, error) {
 	switch {
+	case !part.Unhealthy: // no probe: the guards would get old reports
+		return l.read(), nil
 	case part.Others:
 		return l.read("probe", "all", "web"), nil
 	case slices.Contains(part.Services, "web"):

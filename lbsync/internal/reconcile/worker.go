@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent/rate"
+	"github.com/gossip/gossip/lbsync/internal/adapter"
 	"github.com/gossip/gossip/lbsync/internal/apply"
 	"github.com/gossip/gossip/lbsync/internal/config"
 	"github.com/gossip/gossip/lbsync/internal/decide"
@@ -213,7 +214,7 @@ func (w *worker) sleep(ctx context.Context, next time.Time, changed <-chan struc
 		select {
 		case <-urgent:
 			start := time.Now()
-			actual, err := w.readPart(ctx, false)
+			actual, err := w.readPart(ctx, adapter.Part{})
 			took = time.Since(start)
 			if err == nil {
 				if actual.Instance != w.instance {
@@ -242,7 +243,7 @@ func (w *worker) sleep(ctx context.Context, next time.Time, changed <-chan struc
 // servers.
 func (w *worker) needsPass(ctx context.Context) bool {
 	withOthers := w.schedule.beginProbe(time.Now(), len(w.loop.shared.observedOf(w.ID()).actual.Servers))
-	actual, err := w.readPart(ctx, withOthers)
+	actual, err := w.readPart(ctx, adapter.Part{Unhealthy: true, Others: withOthers})
 	w.noteRead(actual, err)
 	if err != nil && !errors.Is(err, reload.ErrNotRunning) {
 		return false

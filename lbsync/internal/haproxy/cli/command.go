@@ -65,6 +65,9 @@ func ShowConn(backend string) Command { return build("show servers conn", names(
 // may have the same name.
 func ShowStat(backend int) Command { return build("show stat", nil, strconv.Itoa(backend), "4", "-1") }
 
+// ShowBackends requests the statistics of all backends, without those of their servers.
+func ShowBackends() Command { return build("show stat -1 2 -1", nil) }
+
 // ShowProcesses requests the workers from a master.
 func ShowProcesses() Command { return build("show proc", nil) }
 

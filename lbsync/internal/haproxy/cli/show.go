@@ -295,6 +295,20 @@ func ParseStat(reply string) ([]ServerStat, error) {
 	return all, nil
 }
 
+// ParseUsable parses the reply to ShowBackends. It returns for each backend how many servers can take
+// new requests, including backups.
+func ParseUsable(reply string) (map[string]int, error) {
+	table, err := parseTable("show stat", reply, splitCSV, "pxname", "act", "bck")
+	if err != nil {
+		return nil, err
+	}
+	usable := map[string]int{}
+	for r := range table {
+		usable[r.get("pxname")] = r.number("act") + r.number("bck")
+	}
+	return usable, nil
+}
+
 // lastCheck returns the result of the last check. HAProxy writes a star before it while a check
 // runs.
 func lastCheck(r row) string {
