@@ -199,6 +199,7 @@ type pass struct {
 	record      record.Applied // working copy of the target's record
 	rendered    adapter.Rendered
 	old         [][]byte       // the files at the start of the pass; nil for a missing file
+	oldHash     string         // of old
 	filesDiffer bool           // the rendered files differ from the old ones
 	actual      adapter.Actual // result of the last read of the load balancer
 	readErr     error          // error of that read
@@ -247,7 +248,7 @@ func (p *pass) begin(ctx context.Context) error {
 	}
 
 	p.result.Hash = hashAll(p.rendered.Files)
-	p.filesDiffer = anyMissing(p.old) || hashAll(p.old) != p.result.Hash
+	p.filesDiffer = anyMissing(p.old) || p.oldHash != p.result.Hash
 	p.result.Old = p.old
 	p.result.New = p.rendered.Files
 
@@ -274,6 +275,7 @@ func (p *pass) load() (err error) {
 	if p.old, err = p.updater.read(); err != nil {
 		return p.updater.fail(StageWrite, err)
 	}
+	p.oldHash = hashAll(p.old)
 	return nil
 }
 
@@ -309,7 +311,7 @@ func (p *pass) findLoaded() loaded {
 	}
 
 	// Written has more than one hash if it is uncertain which files were in place.
-	filesAsWritten := len(rec.Written) == 1 && hashAll(p.old) == rec.Written[0]
+	filesAsWritten := len(rec.Written) == 1 && p.oldHash == rec.Written[0]
 	if !filesAsWritten {
 		return loaded{}
 	}

@@ -182,7 +182,7 @@ func (p *pass) undoRejected(ctx context.Context, checkErr error) error {
 		return failure
 	}
 
-	err := p.updater.adapter.CheckInstalled(context.WithoutCancel(ctx), adapter.Cause{Hash: hashAll(p.old)})
+	err := p.updater.adapter.CheckInstalled(context.WithoutCancel(ctx), adapter.Cause{Hash: p.oldHash})
 	if err != nil {
 		err = fmt.Errorf("the check also fails with the old file, so that this change is not the cause: %w", err)
 		return errors.Join(failure, p.updater.fail(StageCheck, err))
@@ -238,7 +238,7 @@ func (p *pass) beforeRename() error {
 	if p.readErr == nil {
 		p.record.Instance = p.actual.Instance
 	}
-	p.record.Written = []string{hashAll(p.old), p.result.Hash}
+	p.record.Written = []string{p.oldHash, p.result.Hash}
 	p.record.WroteAt = time.Time{}
 	p.record.SeenAfterWrite = false
 	return p.save()
@@ -295,7 +295,7 @@ var errForeign = errors.New("was not written by gossip-lbsync")
 // mayWrite returns an error if the pass would replace a file that another program wrote, unless
 // adopt is set. Even then, an adapter.Adopter can refuse.
 func (p *pass) mayWrite() error {
-	if slices.Contains(p.record.Written, hashAll(p.old)) {
+	if slices.Contains(p.record.Written, p.oldHash) {
 		return nil
 	}
 
@@ -315,7 +315,7 @@ func (p *pass) mayWrite() error {
 
 // hasForeignFile reports whether another program wrote one of the files.
 func (p *pass) hasForeignFile() bool {
-	if slices.Contains(p.record.Written, hashAll(p.old)) {
+	if slices.Contains(p.record.Written, p.oldHash) {
 		return false
 	}
 	return slices.ContainsFunc(p.old, func(old []byte) bool { return len(old) > 0 && !managed(old) })

@@ -38,6 +38,8 @@ type Adapter struct {
 	slots            slots
 	busy             map[string]map[string]bool        // by backend and slot: it had sessions at the last read
 	described        map[string][]adapter.ActualServer // by backend, as last read
+	allDescribed     []adapter.ActualServer            // the same in one list, sorted by backend and name
+	texts            map[string]backendText            // by backend
 	rendered         parsed                            // the last result of Render
 	pools            adapter.Pools                     // its input
 	checkedStructure string                            // structure of the last file that passed Check
@@ -59,11 +61,11 @@ func New(cfg config.Target, memory adapter.Memory) (*Adapter, error) {
 		memory:    memory,
 		main:      mainFile{path: cfg.HAProxy.Main},
 		busy:      map[string]map[string]bool{},
+		texts:     map[string]backendText{},
 		described: map[string][]adapter.ActualServer{},
 	}
-	builtin := func(pools adapter.Pools) []byte { return renderBackends(cfg, pools, &a.slots) }
 	var err error
-	if a.Adapter, err = generic.New(cfg, builtin); err != nil {
+	if a.Adapter, err = generic.New(cfg, a.renderBackends); err != nil {
 		return nil, err
 	}
 	if r := cfg.HAProxy.Runtime; r.Socket != "" {

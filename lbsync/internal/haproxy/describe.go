@@ -66,8 +66,8 @@ func (a *Adapter) describe(be config.Backend, servers map[string]plan.Server) []
 	return out
 }
 
-// allDescribed returns the servers of all backends as last read, sorted by backend and name.
-func (a *Adapter) allDescribed() []adapter.ActualServer {
+// joinDescribed returns the servers of all backends as last read, sorted by backend and name.
+func (a *Adapter) joinDescribed() []adapter.ActualServer {
 	var lists [][]adapter.ActualServer
 	for _, name := range slices.Sorted(maps.Keys(a.described)) {
 		lists = append(lists, a.described[name])

@@ -214,13 +214,17 @@ func (a *Adapter) readFromRuntimeAPI(ctx context.Context, backends selection) (a
 		}
 	}
 
+	if len(backends) > 0 {
+		a.allDescribed = a.joinDescribed()
+	}
+
 	known := a.learned.known(time.Now())
 	return adapter.Actual{
 		Unread:   a.whyUnread(ctx, backends, servers),
 		Instance: info.Instance,
 		Started:  info.Started,
 		Version:  info.Version.Text,
-		Servers:  a.allDescribed(),
+		Servers:  a.allDescribed,
 		Skipped:  skipped,
 		Detail:   reading{backends, servers, known, a.main.defaults, time.Now()},
 	}, nil

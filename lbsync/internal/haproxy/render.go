@@ -23,41 +23,60 @@ import (
 // lbsync/internal/setup/defaults.go, and the forwarding headers from
 // lbsync/internal/setup/haproxy_frontend.go.
 
-// renderBackends renders the built-in file. It has complete backends, because HAProxy does not
-// accept a server line without its section.
-func renderBackends(cfg config.Target, pools adapter.Pools, slots *slots) []byte {
-	var b bytes.Buffer
-	b.WriteString("# Managed by gossip-lbsync. What is changed here by hand is lost.\n")
-	for _, be := range cfg.HAProxy.Backends {
+// backendText is the text of a backend in the built-in file, and the servers that it is made from.
+type backendText struct {
+	set  pool.Service
+	text []byte
+}
+
+// renderBackends renders the built-in file. It reuses the texts of backends whose servers have not
+// changed.
+func (a *Adapter) renderBackends(pools adapter.Pools) []byte {
+	texts := [][]byte{[]byte("# Managed by gossip-lbsync. What is changed here by hand is lost.\n")}
+	for _, be := range a.cfg.HAProxy.Backends {
 		set := pools.Services[be.Service]
-		fmt.Fprintf(&b, "\nbackend %s\n", be.Name)
-		fmt.Fprintf(&b, "    mode %s\n", be.Mode)
-		fmt.Fprintf(&b, "    balance %s\n", be.Balance)
+		last, known := a.texts[be.Name]
+		if !known || be.Servers == config.ServersSlots || !set.Equal(last.set) { // slots have a history
+			set.Servers = slices.Clone(set.Servers)
+			last = backendText{set, renderBackend(a.cfg, be, set, &a.slots)}
+			a.texts[be.Name] = last
+		}
+		texts = append(texts, last.text)
+	}
+	return slices.Concat(texts...)
+}
 
-		// If a server fails between two checks, the request is repeated on another one.
-		b.WriteString("    option redispatch 1\n")
-		// With allbackups, all backups share the traffic. That is right for up to two levels: the
-		// ordinary servers, and one level of backups. With more, only the best level may get traffic,
-		// so omit the option. HAProxy then uses only the first backup that is up.
-		if set.Levels() <= 2 {
-			b.WriteString("    option allbackups\n")
-		}
-		if cfg.HAProxy.Runtime.Socket != "" {
-			fmt.Fprintf(&b, "    load-server-state-from-file local\n    server-state-file-name %s\n",
-				quote(statePath(cfg.Files[0].Dest)))
-		}
-		if be.ConnectTimeout > 0 {
-			fmt.Fprintf(&b, "    timeout connect %dms\n", connectTimeout(be, set).Milliseconds())
-		}
-		for _, line := range be.Lines {
-			fmt.Fprintf(&b, "    %s\n", line)
-		}
+// renderBackend renders a complete backend, because HAProxy does not accept a server line without its
+// section.
+func renderBackend(cfg config.Target, be config.Backend, set pool.Service, slots *slots) []byte {
+	var b bytes.Buffer
+	fmt.Fprintf(&b, "\nbackend %s\n", be.Name)
+	fmt.Fprintf(&b, "    mode %s\n", be.Mode)
+	fmt.Fprintf(&b, "    balance %s\n", be.Balance)
 
-		if be.Servers == config.ServersSlots {
-			writeSlots(&b, be, set, slots.of(be.Name))
-		} else {
-			writeNamedServers(&b, be, set)
-		}
+	// If a server fails between two checks, the request is repeated on another one.
+	b.WriteString("    option redispatch 1\n")
+	// With allbackups, all backups share the traffic. That is right for up to two levels: the
+	// ordinary servers, and one level of backups. With more, only the best level may get traffic,
+	// so omit the option. HAProxy then uses only the first backup that is up.
+	if set.Levels() <= 2 {
+		b.WriteString("    option allbackups\n")
+	}
+	if cfg.HAProxy.Runtime.Socket != "" {
+		fmt.Fprintf(&b, "    load-server-state-from-file local\n    server-state-file-name %s\n",
+			quote(statePath(cfg.Files[0].Dest)))
+	}
+	if be.ConnectTimeout > 0 {
+		fmt.Fprintf(&b, "    timeout connect %dms\n", connectTimeout(be, set).Milliseconds())
+	}
+	for _, line := range be.Lines {
+		fmt.Fprintf(&b, "    %s\n", line)
+	}
+
+	if be.Servers == config.ServersSlots {
+		writeSlots(&b, be, set, slots.of(be.Name))
+	} else {
+		writeNamedServers(&b, be, set)
 	}
 	return b.Bytes()
 }

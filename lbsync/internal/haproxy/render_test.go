@@ -32,7 +32,7 @@ func TestConnectTimeout(t *testing.T) {
 		be := config.Backend{Name: "web", Service: "web", ConnectTimeout: c.setting, Options: c.options, Lines: []string{c.line}}
 		b := serverAt("b", "10.0.0.2:80")
 		b.Site = c.site
-		text := renderBackends(config.Target{HAProxy: &config.HAProxy{Backends: []config.Backend{be}}}, pools(serverAt("a", "10.0.0.1:80"), b), nil)
+		text := renderBackend(config.Target{HAProxy: &config.HAProxy{}}, be, pools(serverAt("a", "10.0.0.1:80"), b).Services[be.Service], nil)
 		if got := strings.Join(conf.Parse(string(text))[0].Directive("timeout"), " "); got != c.want {
 			t.Errorf("%s: got %q, want %q", name, got, c.want)
 		}

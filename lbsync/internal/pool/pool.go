@@ -160,6 +160,11 @@ func (s Service) Ready() []Server {
 	return slices.DeleteFunc(slices.Clone(s.Servers), Server.Draining)
 }
 
+// HasReady reports whether Ready has a server, without making that list.
+func (s Service) HasReady() bool {
+	return slices.ContainsFunc(s.Servers, func(srv Server) bool { return !srv.Draining() })
+}
+
 // Serving returns the ready servers of the best level, for formats without backups.
 func (s Service) Serving() []Server {
 	ready := s.Ready()

@@ -515,4 +515,5 @@ func (b *sharedState) updateActual(id string, actual adapter.Actual) {
 	found.actual = actual
 	found.stale = false
 	b.targets[id] = found
+	b.combined = nil
 }

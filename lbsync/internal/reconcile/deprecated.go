@@ -58,6 +58,9 @@ func (l *Loop) countDeprecated(view client.View, statuses []decide.Status) {
 	m := l.metrics.deprecated
 	m.lastEvent.WithLabelValues().Set(float64(view.Updated.UnixMilli()) / 1000)
 	for i, s := range l.cfg.Services {
+		if statuses[i].Repeated {
+			continue
+		}
 		m.drains.WithLabelValues(s.Name).Add(float64(statuses[i].DrainTimeouts))
 		m.suppressed.WithLabelValues(s.Name).Set(float64(l.decider.Suppressed(s.Name)))
 	}

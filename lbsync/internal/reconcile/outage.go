@@ -48,8 +48,8 @@ func healthOf(servers []adapter.ActualServer) serverHealth {
 
 		var up, slow int
 		var down []string
-		for _, s := range backend {
-			health.up[s.Service] += 0 // a service without working servers needs an entry, too
+		for i := range backend {
+			s := &backend[i]
 			switch {
 			case s.Out, s.Draining:
 				// A disabled server counts neither as up nor as down.
@@ -67,12 +67,12 @@ func healthOf(servers []adapter.ActualServer) serverHealth {
 				}
 			default: // up, or not checked
 				up++
-				health.up[s.Service]++
 				if s.Slow {
 					slow++
 				}
 			}
 		}
+		health.up[service] += up
 		health.down = append(health.down, down...)
 
 		// A slow server passes its check, but takes longer to connect than a request may. That is a
@@ -130,7 +130,7 @@ func emptyOf(input desiredState, cfg config.Target, services []config.Service) s
 			continue
 		}
 		// nginx marks draining servers as down, and does not report that itself.
-		allDrainInNginx := cfg.Nginx != nil && len(e.set.Ready()) == 0
+		allDrainInNginx := cfg.Nginx != nil && !e.set.HasReady()
 		if len(e.set.Servers) == 0 || allDrainInNginx {
 			clauses = append(clauses, noServers(s.Name))
 		}

@@ -282,7 +282,7 @@ func (t targetFacts) outage() (services []string, why string) {
 
 		set := s.Status.Service
 		onRing := s.Spec.Ring && len(set.Servers) > 0 // draining servers stay on a ring
-		if len(set.Ready()) > 0 || onRing {
+		if set.HasReady() || onRing {
 			// The service has servers, but the load balancer may be unable to use any of them.
 			if cause := cmp.Or(t.unserved[s.Name], t.unreachable[s.Name]); cause != "" {
 				causes[source.Published(s.Service)] = cause

@@ -29,9 +29,10 @@ type sharedState struct {
 	commonGen      uint64 // generation of common
 	resyncs        uint64 // calls of requestResync
 	changed        chan struct{}
-	targets        map[string]observed  // by target ID
-	observedChange chan struct{}        // signals a change of targets; capacity 1
-	urgent         map[string]time.Time // by service: until when an update waits for it
+	targets        map[string]observed     // by target ID
+	combined       map[string]decide.Facts // the result of facts; nil after a change of targets
+	observedChange chan struct{}           // signals a change of targets; capacity 1
+	urgent         map[string]time.Time    // by service: until when an update waits for it
 }
 
 // observed is the state of a load balancer as last read.
@@ -165,6 +166,7 @@ func (b *sharedState) report(id string, found observed) {
 		found.gens = b.targets[id].gens
 	}
 	b.targets[id] = found
+	b.combined = nil
 	select {
 	case b.observedChange <- struct{}{}:
 	default:
@@ -185,10 +187,15 @@ func (b *sharedState) updateHealth(id string, actual adapter.Actual) {
 	}
 }
 
-// facts combines, for each service, what all load balancers that use it report.
+// facts combines, for each service, what all load balancers that use it report. Do not modify the
+// result.
 func (b *sharedState) facts(cfg *config.Config) map[string]decide.Facts {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+
+	if b.combined != nil {
+		return b.combined
+	}
 
 	// Gen becomes the oldest generation that a target has applied. Counted stays true only if all
 	// targets report sessions. Checked becomes true if any target has health checks.
@@ -209,6 +216,9 @@ func (b *sharedState) facts(cfg *config.Config) map[string]decide.Facts {
 			if !reported && mayReportChecks {
 				facts.Checked = true // assume health checks until its first report
 			}
+			if len(facts.Servers) == 0 {
+				facts.Servers = make(map[string]instance.Fact, len(servers[service]))
+			}
 			facts.Gen = min(facts.Gen, found.gens[service])
 			facts.Counted = facts.Counted && found.runtime
 			for _, srv := range servers[service] {
@@ -228,6 +238,7 @@ func (b *sharedState) facts(cfg *config.Config) map[string]decide.Facts {
 			facts.Servers[name] = f
 		}
 	}
+	b.combined = out
 	return out
 }
 
