@@ -46,7 +46,16 @@ func (b *bench) testSync() error {
 		return err // nil if HAProxy is not installed
 	}
 	defer f.lb.stop()
-	if err := f.measure(gossip); err != nil || !b.set.peers {
+	if err := f.measure(gossip); err != nil {
+		return err
+	}
+
+	// The peer is left out here: HAProxy ignores a signal during a reload, and so can miss the last one.
+	err = errors.Join(
+		f.changeMany("500 instances become critical", "critical", syncInstances-syncFailures),
+		f.changeMany("they return", "passing", syncInstances),
+	)
+	if err != nil || !b.set.peers {
 		return err
 	}
 
@@ -138,20 +147,16 @@ func (f *syncedFleet) measure(program string) error {
 	}
 	f.put(program, "processor time for 3 s with one such change", "ms", relative(0.5, consulTemplate),
 		ms(f.allCPU()-before)/changes)
-
-	return errors.Join(
-		f.changeMany(program, "500 instances become critical", "critical", syncInstances-syncFailures),
-		f.changeMany(program, "they return", "passing", syncInstances),
-	)
+	return nil
 }
 
 // changeMany times a change of some instances of each service, from the first registration.
-func (f *syncedFleet) changeMany(program, what, status string, serving int) error {
+func (f *syncedFleet) changeMany(what, status string, serving int) error {
 	began := time.Now()
 	if err := errors.Join(f.setFirst(syncFailures, status), f.awaitAll(serving)); err != nil {
 		return err
 	}
-	f.put(program, what+", until HAProxy has followed", "s", noTarget, time.Since(began).Seconds())
+	f.add(what+", until HAProxy has followed", "s", noTarget, time.Since(began).Seconds())
 	f.sleep(3 * time.Second)
 	return nil
 }
