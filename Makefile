@@ -31,7 +31,7 @@ release: ## Build archives, packages and images into bin/release/ (PLATFORMS=lin
 .PHONY: docs
 docs: ## Write docs/reference/commands.md from the help texts, the table of docs/reference/deploy/force.md, and the provider's pages from its schemas
 	GOWORK=off go -C .ci/release test -trimpath -run TestCommandsPage . -update
-	go test -trimpath ./agent/internal/rollout/force -run TestManual -update
+	go test -trimpath ./agent/internal/deploy/rollout/force -run TestManual -update
 	.ci/tfdocs
 
 .PHONY: tags

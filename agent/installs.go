@@ -2,8 +2,8 @@ package agent
 
 import (
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/deploy/install/follow"
 	"github.com/gossip/gossip/agent/internal/event/handler"
-	"github.com/gossip/gossip/agent/internal/install/follow"
 )
 
 // startInstalls connects to the installers of this host.

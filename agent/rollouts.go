@@ -3,7 +3,7 @@ package agent
 import (
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/cluster/peer"
-	"github.com/gossip/gossip/agent/internal/rollout"
+	"github.com/gossip/gossip/agent/internal/deploy/rollout"
 )
 
 // startRollouts lets this agent drive rollouts and take part in them.

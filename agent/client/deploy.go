@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
-	"github.com/gossip/gossip/agent/internal/rollout/force"
+	"github.com/gossip/gossip/agent/internal/deploy/rollout/force"
 )
 
-// This file has the course of a deploy. Its tests are in internal/rollout: deploy_test.go for a
+// This file has the course of a deploy. Its tests are in internal/deploy/rollout: deploy_test.go for a
 // repeated or failed deploy, and deploy_replace_test.go for a cancelled one, which keeps running.
 
 // DeployResult is what Deploy has found last, also after an error.

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/gossip/gossip/agent/api"
-	"github.com/gossip/gossip/agent/internal/bundle"
+	"github.com/gossip/gossip/agent/internal/deploy/bundle"
 )
 
 // FileChange is a difference between the files of the present release and those of a request.

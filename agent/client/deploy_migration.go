@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
-	"github.com/gossip/gossip/agent/internal/install/protocol"
+	"github.com/gossip/gossip/agent/internal/deploy/install/protocol"
 )
 
 // migrates reports whether a host is known to run a migration of a rollout's candidate. The one-shots

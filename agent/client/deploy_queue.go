@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
-	"github.com/gossip/gossip/agent/internal/rollout/running"
+	"github.com/gossip/gossip/agent/internal/deploy/rollout/running"
 )
 
 // queuePoll is the shortest pause between two starts. Pauses vary, or the jobs of one commit would

@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"github.com/gossip/gossip/agent/api"
-	"github.com/gossip/gossip/agent/internal/rollout/force"
+	"github.com/gossip/gossip/agent/internal/deploy/rollout/force"
 	"github.com/gossip/gossip/agent/internal/system/phrase"
 )
 

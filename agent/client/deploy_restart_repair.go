@@ -11,7 +11,7 @@ import (
 
 // restart installs the present release again on all hosts, and waits for the result. A dry run only
 // plans the rollout.
-// The plan and its tests are in internal/rollout/deploy_restart_repair*.go.
+// The plan and its tests are in internal/deploy/rollout/deploy_restart_repair*.go.
 func (d *deploy) restart(ctx context.Context) error {
 	if other := d.status.Unfinished(); other != nil {
 		return fmt.Errorf("the deploy of %s has not ended; wait for it, or run 'gossip rollout abort %s'",

@@ -6,7 +6,7 @@ import (
 	"github.com/gossip/gossip/agent/api"
 )
 
-// This file only sends requests. The rule of -retire is in internal/rollout/deploy_status.go.
+// This file only sends requests. The rule of -retire is in internal/deploy/rollout/deploy_status.go.
 
 // DeployStatus returns the release of a service, what its hosts run, and its last deploys.
 func (c *Client) DeployStatus(ctx context.Context, service string) (api.DeployStatus, error) {

@@ -6,12 +6,12 @@ import (
 	"fmt"
 
 	"github.com/gossip/gossip/agent/api"
-	"github.com/gossip/gossip/agent/internal/bundle"
+	"github.com/gossip/gossip/agent/internal/deploy/bundle"
 )
 
 // undo starts a rollout of the previous release, and waits for its result. A dry run only plans it.
 // The agent chooses the release, so d.id is known only after the start.
-// internal/rollout/undo.go chooses the release, and has its tests beside it.
+// internal/deploy/rollout/undo.go chooses the release, and has its tests beside it.
 func (d *deploy) undo(ctx context.Context) error {
 	if len(d.status.Deploys) == 0 {
 		return fmt.Errorf("no deploy of %s is known, so there is nothing to undo", d.Service)

@@ -77,9 +77,9 @@ func callee(n ast.Node) string {
 func TestOneFunctionAsksMembers(t *testing.T) {
 	t.Parallel()
 	exceptions := map[string]string{
-		"/internal/rollout.dispatch":    "one goroutine for each rollout",
-		"/internal/cluster/doctor.many": "several packets to one member",
-		"/internal/cluster/crash.Run":   "one goroutine for each refused connection",
+		"/internal/deploy/rollout.dispatch": "one goroutine for each rollout",
+		"/internal/cluster/doctor.many":     "several packets to one member",
+		"/internal/cluster/crash.Run":       "one goroutine for each refused connection",
 	}
 	fset := token.NewFileSet()
 	for dir, files := range askers(t, fset) {

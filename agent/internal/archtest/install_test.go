@@ -8,7 +8,7 @@ import (
 // TestAgentKnowsOnlyTheProtocolOfInstalls: the rest of the installer runs as root, in another process.
 func TestAgentKnowsOnlyTheProtocolOfInstalls(t *testing.T) {
 	t.Parallel()
-	const install = module + "/internal/install"
+	const install = module + "/internal/deploy/install"
 	for _, p := range packages(t) {
 		for _, dep := range p.Deps {
 			if p.ImportPath == module && in(dep, install) && dep != install+"/protocol" && dep != install+"/follow" {
@@ -25,7 +25,7 @@ func TestPlanOfAnInstallIsPure(t *testing.T) {
 	t.Parallel()
 	for _, p := range packages(t) {
 		for _, name := range []string{"context", "net", "os", "os/exec", "sync"} {
-			if p.ImportPath == module+"/internal/install/plan" && slices.Contains(p.Imports, name) {
+			if p.ImportPath == module+"/internal/deploy/install/plan" && slices.Contains(p.Imports, name) {
 				t.Errorf("package plan imports %s: the installer collects the facts", name)
 			}
 		}

@@ -10,8 +10,8 @@ import (
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/backend/problems"
+	"github.com/gossip/gossip/agent/internal/deploy/rollout"
 	"github.com/gossip/gossip/agent/internal/entries/kvhandler"
-	"github.com/gossip/gossip/agent/internal/rollout"
 )
 
 // Release describes a value.

@@ -11,7 +11,7 @@ import (
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/access"
 	"github.com/gossip/gossip/agent/internal/backend/monitoring"
-	"github.com/gossip/gossip/agent/internal/rollout"
+	"github.com/gossip/gossip/agent/internal/deploy/rollout"
 )
 
 // ErrUnknownRollout means that no rollout has a key or an ID.

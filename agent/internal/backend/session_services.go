@@ -9,8 +9,8 @@ import (
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/access"
+	"github.com/gossip/gossip/agent/internal/deploy/rollout"
 	"github.com/gossip/gossip/agent/internal/registry/definition"
-	"github.com/gossip/gossip/agent/internal/rollout"
 )
 
 // Scopes have the names of services, and requests have IDs. Operations hold Backend.registering from

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/gossip/gossip/agent/internal/config"
-	"github.com/gossip/gossip/agent/internal/install"
+	"github.com/gossip/gossip/agent/internal/deploy/install"
 )
 
 func TestCheckOfAPublicURL(t *testing.T) {

@@ -5,8 +5,8 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/gossip/gossip/agent/internal/install"
-	"github.com/gossip/gossip/agent/internal/install/protocol"
+	"github.com/gossip/gossip/agent/internal/deploy/install"
+	"github.com/gossip/gossip/agent/internal/deploy/install/protocol"
 )
 
 func (s *serviceRun) installer() install.Installer { return install.New(*s.plan.spec) }

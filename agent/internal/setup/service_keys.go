@@ -8,8 +8,8 @@ import (
 	"slices"
 
 	"github.com/gossip/gossip/agent/api"
-	"github.com/gossip/gossip/agent/internal/bundle"
-	"github.com/gossip/gossip/agent/internal/install"
+	"github.com/gossip/gossip/agent/internal/deploy/bundle"
+	"github.com/gossip/gossip/agent/internal/deploy/install"
 )
 
 // keyPlan is the host keys of a service after the command.

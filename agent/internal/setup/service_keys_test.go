@@ -4,8 +4,8 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/gossip/gossip/agent/internal/bundle"
-	"github.com/gossip/gossip/agent/internal/install"
+	"github.com/gossip/gossip/agent/internal/deploy/bundle"
+	"github.com/gossip/gossip/agent/internal/deploy/install"
 )
 
 func TestPlanKeys(t *testing.T) {

@@ -10,8 +10,8 @@ import (
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/api/frame"
 	"github.com/gossip/gossip/agent/client"
-	"github.com/gossip/gossip/agent/internal/install"
-	"github.com/gossip/gossip/agent/internal/install/protocol"
+	"github.com/gossip/gossip/agent/internal/deploy/install"
+	"github.com/gossip/gossip/agent/internal/deploy/install/protocol"
 )
 
 // serveDeploy is an agent that has the release v2, and one rollout.

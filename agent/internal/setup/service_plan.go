@@ -10,9 +10,9 @@ import (
 	"strings"
 
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/deploy/install"
 	"github.com/gossip/gossip/agent/internal/entries/kvhandler"
 	"github.com/gossip/gossip/agent/internal/event/handler"
-	"github.com/gossip/gossip/agent/internal/install"
 	"github.com/gossip/gossip/agent/internal/registry/definition"
 	svc "github.com/gossip/gossip/agent/service"
 )

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/gossip/gossip/agent/internal/install"
+	"github.com/gossip/gossip/agent/internal/deploy/install"
 )
 
 // resolver completes a Spec with the name and the files of its Compose project, as

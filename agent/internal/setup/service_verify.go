@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
-	"github.com/gossip/gossip/agent/internal/install/protocol"
+	"github.com/gossip/gossip/agent/internal/deploy/install/protocol"
 	svc "github.com/gossip/gossip/agent/service"
 )
 

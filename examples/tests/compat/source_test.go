@@ -7,6 +7,7 @@ import (
 	"go/token"
 	"go/types"
 	"io/fs"
+	"os"
 	"path/filepath"
 	"reflect"
 	"regexp"
@@ -182,6 +183,14 @@ func (b *build) code(t *testing.T, module string) string {
 	return code.String()
 }
 
+// partOfAgent returns the folder of a part. Up to 0.8.0, those of deploys are beside the others.
+func (b *build) partOfAgent(name string) string {
+	if _, err := os.Stat(filepath.Join(b.src, "agent/internal/deploy", name)); err == nil {
+		return "agent/internal/deploy/" + name
+	}
+	return "agent/internal/" + name
+}
+
 // matches returns the first group of each match.
 func matches(pattern, text string) (found []string) {
 	for _, m := range regexp.MustCompile(pattern).FindAllStringSubmatch(text, -1) {
@@ -218,7 +227,7 @@ func TestDeclaredFields(t *testing.T) {
 	guardLatest(t, "declared-fields", func(t *testing.T, b *build) surface {
 		s := surface{}
 		for _, part := range []string{"catalog", "install", "registry", "rollout", "update"} {
-			names := matches(`json:"(\w+)`, b.code(t, "agent/internal/"+part))
+			names := matches(`json:"(\w+)`, b.code(t, b.partOfAgent(part)))
 			if len(names) == 0 {
 				t.Errorf("found no field in %s", part)
 			}

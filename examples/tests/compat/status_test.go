@@ -12,7 +12,7 @@ import (
 func TestCodes(t *testing.T) {
 	guardLatest(t, "codes", func(t *testing.T, b *build) surface {
 		codes := matches(`"([a-z][a-z-]*[a-z])"`, b.code(t, "agent/internal/system/codes"))
-		guards := matches(`Guard="([a-z-]+)"`, b.code(t, "agent/internal/rollout/force"))
+		guards := matches(`Guard="([a-z-]+)"`, b.code(t, b.partOfAgent("rollout/force")))
 		s := surface{}
 		for kind, names := range map[string][]string{
 			"code": codes, "guard": guards, "-fail-on": acceptedByFailOn(t, b, codes),

@@ -30,7 +30,7 @@ for name in store:{1,2}; do build $name -c 'VOLUME /anonymous'; done`
 func TestSequences(t *testing.T) {
 	needRoot(t, "mmdebstrap")
 	program := filepath.Join(workDir, "install.test")
-	build := exec.Command("go", "test", "-c", "-vet=off", "-trimpath", "-tags", "long", "-o", program, root+"/agent/internal/install")
+	build := exec.Command("go", "test", "-c", "-vet=off", "-trimpath", "-tags", "long", "-o", program, root+"/agent/internal/deploy/install")
 	build.Env = append(os.Environ(), "CGO_ENABLED=0")
 	_, err := expect(build, "")
 	check(t, err)

@@ -16,7 +16,7 @@ import (
 )
 
 // These tests have the cases of rollouts that need load balancers. Faults of agents and of the
-// network are tested in agent/internal/rollout.
+// network are tested in agent/internal/deploy/rollout.
 
 const (
 	releaseKey = "release/web"

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/gossip/gossip/agent/api"
-	"github.com/gossip/gossip/agent/internal/bundle"
+	"github.com/gossip/gossip/agent/internal/deploy/bundle"
 )
 
 func TestOtherKeysText(t *testing.T) {

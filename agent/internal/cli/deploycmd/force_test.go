@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/gossip/gossip/agent/internal/rollout/force"
+	"github.com/gossip/gossip/agent/internal/deploy/rollout/force"
 )
 
 func TestOverriddenText(t *testing.T) {

@@ -15,8 +15,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/gossip/gossip/agent/internal/install"
-	"github.com/gossip/gossip/agent/internal/install/protocol"
+	"github.com/gossip/gossip/agent/internal/deploy/install"
+	"github.com/gossip/gossip/agent/internal/deploy/install/protocol"
 	"github.com/gossip/gossip/agent/internal/simulation/netns"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/client"
-	"github.com/gossip/gossip/agent/internal/rollout/running"
+	"github.com/gossip/gossip/agent/internal/deploy/rollout/running"
 )
 
 // occupy starts as many rollouts as the limit allows. They last until they are aborted.

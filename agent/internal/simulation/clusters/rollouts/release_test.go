@@ -10,7 +10,7 @@ import (
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/backend"
-	"github.com/gossip/gossip/agent/internal/rollout"
+	"github.com/gossip/gossip/agent/internal/deploy/rollout"
 )
 
 func TestReleases(t *testing.T) {

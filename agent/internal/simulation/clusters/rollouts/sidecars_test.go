@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
-	"github.com/gossip/gossip/agent/internal/install/protocol"
+	"github.com/gossip/gossip/agent/internal/deploy/install/protocol"
 )
 
 func TestExporterThatExitsUntilTheApplicationListens(t *testing.T) {

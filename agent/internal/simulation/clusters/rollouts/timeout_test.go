@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
-	"github.com/gossip/gossip/agent/internal/install/protocol"
+	"github.com/gossip/gossip/agent/internal/deploy/install/protocol"
 )
 
 // waitIn makes the installs of a host wait for some time.

@@ -1,0 +1,130 @@
+package rollout
+
+import (
+	"context"
+	"maps"
+	"math"
+	"sync"
+	"time"
+
+	"github.com/gossip/gossip/agent/internal/deploy/rollout/decide"
+	"github.com/gossip/gossip/agent/internal/system/life"
+)
+
+// This file gets the responses from just before a rollout, with which its candidate is compared.
+
+const (
+	// recentTime is the time that api.RequestsResponse covers.
+	recentTime = 15 * time.Second
+	// recentLag is the maximum age of its counts.
+	recentLag = 2 * time.Second
+)
+
+// recentResponses returns the responses that each member has just given with the stable value, or
+// nil if the request has no use for them. It can take decide.FirstCountTime and FreshCountTime.
+func (m *Manager) recentResponses(ctx context.Context, req Request) map[string]decide.Responses {
+	asksHealth := req.kind().AsksHealth()
+	limitsErrors := req.kind().Deploys() || req.Options.MaxErrors != ""
+	if !limitsErrors || req.DryRun && !asksHealth {
+		return nil
+	}
+
+	recent := map[string]decide.Responses{}
+	for _, i := range m.cfg.Requests(ctx, req.Options.Service).Instances {
+		sum := recent[i.Node]
+		requests := i.PerSecond * recentTime.Seconds()
+		sum.Total += uint64(math.Round(requests))
+		sum.Errors += uint64(math.Round(requests * i.FailedShare))
+		recent[i.Node] = sum
+	}
+
+	// If the key has just had another rollout, the errors may be from a release that is gone, and must
+	// not excuse errors of the candidate.
+	justChanged, stillChanging := m.recentChange(req.Key)
+	outdated := justChanged && (!asksHealth || decide.NeedsFreshCount(recent))
+	mayCount := asksHealth && !req.DryRun && !stillChanging
+	switch {
+	case outdated && mayCount:
+		return m.beginCount(ctx, req.Options.Service).after(ctx, decide.FreshCountTime)
+	case outdated:
+		maps.DeleteFunc(recent, func(_ string, r decide.Responses) bool { return r.Errors > 0 })
+	case mayCount:
+		if outage := m.countOutage(ctx, req.Options.Service); outage != nil {
+			return outage
+		}
+	}
+	return recent
+}
+
+// recentChange reports whether a rollout of a key ran in the time of the recent responses, and
+// whether one still runs.
+func (m *Manager) recentChange(key string) (ran, runs bool) {
+	records, _ := m.load()
+	for _, r := range records.all(m.store) {
+		if r.Plan.Key == key {
+			ended := r.Current().Ended
+			ran = ran || ended.IsZero() || m.cfg.Now().Sub(ended) < recentTime+recentLag
+			runs = runs || active(r)
+		}
+	}
+	return ran, runs
+}
+
+// countOutage returns the responses of each member during the next seconds if nearly all of them are
+// errors, and otherwise nil.
+func (m *Manager) countOutage(ctx context.Context, service string) map[string]decide.Responses {
+	count := m.beginCount(ctx, service)
+	if !decide.NeedsLongerCount(count.after(ctx, decide.FirstCountTime)) {
+		return nil
+	}
+	if counted := count.after(ctx, decide.FirstCountTime+decide.FreshCountTime); decide.ShowsOutage(counted) {
+		return counted
+	}
+	return nil
+}
+
+// freshCount counts the responses of a service from its beginning on.
+type freshCount struct {
+	manager *Manager
+	service string
+	began   time.Time
+	first   map[decide.Counter]decide.Responses
+}
+
+func (m *Manager) beginCount(ctx context.Context, service string) freshCount {
+	c := freshCount{manager: m, service: service, began: time.Now()}
+	c.first = m.readCounters(ctx, service)
+	return c
+}
+
+// after waits until the count has some age, and returns the responses of each member. Without
+// counters, it returns nil at once.
+func (c freshCount) after(ctx context.Context, age time.Duration) map[string]decide.Responses {
+	if len(c.first) == 0 || life.Sleep(ctx, time.Until(c.began.Add(age))) != nil {
+		return nil
+	}
+	return decide.ResponsesBetween(c.first, c.manager.readCounters(ctx, c.service))
+}
+
+// readCounters leaves out load balancers that answer late, because a client waits.
+func (m *Manager) readCounters(ctx context.Context, service string) map[decide.Counter]decide.Responses {
+	ctx, cancel := context.WithTimeout(ctx, countPause)
+	defer cancel()
+
+	counters := map[decide.Counter]decide.Responses{}
+	var mu sync.Mutex
+	var reads sync.WaitGroup
+	for _, host := range m.cfg.BalancerHosts(service) {
+		reads.Go(func() {
+			list, _ := m.cfg.Responses(ctx, host, service) // the driver reports missing counters
+			mu.Lock()
+			defer mu.Unlock()
+			for _, c := range list {
+				id := decide.Counter{Balancer: c.Balancer, Member: c.Member}
+				counters[id] = decide.Responses{Total: c.Total, Errors: c.Errors}
+			}
+		})
+	}
+	reads.Wait()
+	return counters
+}
