@@ -9,6 +9,7 @@ import (
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/access"
 	"github.com/gossip/gossip/agent/internal/backend/problems"
+	"github.com/gossip/gossip/agent/internal/deploy/findings"
 	"github.com/gossip/gossip/agent/internal/view"
 )
 
@@ -28,7 +29,8 @@ func (s Session) Attention(ctx context.Context) (Attention, error) {
 	}
 
 	// Collect the slow facts in parallel. An error leaves a gap, but does not end the report.
-	var errOwn, errStores, errSites, errRollouts, errDeploys, errFailover error
+	var errOwn, errStores, errSites, errDeploys, errFailover error
+	var deployed api.DeployStatusResponse
 	var asking sync.WaitGroup
 	if s.sees(access.Diagnoses, "") {
 		asking.Go(func() {
@@ -37,11 +39,7 @@ func (s Session) Attention(ctx context.Context) (Attention, error) {
 			facts.Own = resp.Local
 		})
 	}
-	asking.Go(func() {
-		var resp api.DeployStatusResponse
-		resp, errDeploys = s.DeployStatus(ctx, api.DeployStatusRequest{})
-		facts.Deploys = resp.Services
-	})
+	asking.Go(func() { deployed, errDeploys = s.DeployStatus(ctx, api.DeployStatusRequest{}) })
 	if s.sees(access.Entries, "") {
 		facts.Stores, errStores = s.storeFacts(ctx)
 	}
@@ -53,7 +51,8 @@ func (s Session) Attention(ctx context.Context) (Attention, error) {
 	for _, m := range snap.Nodes() {
 		facts.Nodes.Members = append(facts.Nodes.Members, view.ToAPI(m, snap.Marks.Of(m.Name)))
 	}
-	facts.Rollouts, errRollouts = s.visibleRollouts("")
+	rollouts, errRollouts := s.visibleRollouts("")
+	facts.Deploys = findings.Of(rollouts, deployed.Services)
 	errSites = s.b.cfg.Entries.Synced()
 	if errSites == nil {
 		facts.Sites = s.describeSites()

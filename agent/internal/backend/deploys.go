@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
-	"github.com/gossip/gossip/agent/internal/backend/problems"
+	"github.com/gossip/gossip/agent/internal/deploy/findings"
 	"github.com/gossip/gossip/agent/internal/deploy/rollout"
 	"github.com/gossip/gossip/agent/internal/entries/kvhandler"
 )
@@ -127,7 +127,7 @@ func (d Deployed) worthListing(rollouts []api.Rollout) bool {
 	if d.Release != nil {
 		return true
 	}
-	return d.Later != "" && !problems.Retired(rollouts, d.Key)
+	return d.Later != "" && !findings.Retired(rollouts, d.Key)
 }
 
 // describeDeploy returns the rollout r with its old and new release, and whether it can be repeated

@@ -1,4 +1,4 @@
-package problems
+package problems_test
 
 import (
 	"errors"
@@ -11,7 +11,9 @@ import (
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/access"
+	"github.com/gossip/gossip/agent/internal/backend/problems"
 	"github.com/gossip/gossip/agent/internal/cluster/doctor"
+	"github.com/gossip/gossip/agent/internal/deploy/findings"
 	"github.com/gossip/gossip/agent/internal/system/codes"
 )
 
@@ -25,6 +27,14 @@ func randomize(r *rand.Rand, v reflect.Value) {
 	addr := netip.MustParseAddrPort(oneOf(r, "10.0.0.1:1", "127.0.0.1:1", "0.0.0.0:1"))
 	switch p := v.Addr().Interface().(type) {
 	case *[]api.Finding: // they are only passed on
+		return
+	case *problems.Deploys:
+		var in struct {
+			Rollouts []api.Rollout
+			Services []api.DeployStatus
+		}
+		randomize(r, reflect.ValueOf(&in).Elem())
+		*p = findings.Of(in.Rollouts, in.Services)
 		return
 	case *netip.AddrPort:
 		*p = addr
@@ -66,7 +76,7 @@ func TestEachWarningAndFaultHasACode(t *testing.T) {
 	r, seen := rand.New(rand.NewPCG(1, 1)), map[string]bool{}
 	for range 3000 {
 		var in struct {
-			Facts       Facts
+			Facts       problems.Facts
 			Local       doctor.Local
 			Member      doctor.Member
 			Credentials []access.Credential
@@ -74,7 +84,7 @@ func TestEachWarningAndFaultHasACode(t *testing.T) {
 		randomize(r, reflect.ValueOf(&in).Elem())
 		found := slices.Concat(in.Member.Examine(in.Local), in.Local.Examine([]doctor.Member{in.Member}),
 			doctor.ExamineCredentials(time.Now(), in.Credentials, []error{errors.New("broken")}))
-		for _, p := range Find(in.Facts) {
+		for _, p := range problems.Find(in.Facts) {
 			found = append(found, p.Finding)
 		}
 		for _, f := range found {
@@ -94,13 +104,13 @@ func TestCodesOfProblemsAreListedForStatus(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 1))
 	for range 1000 {
 		var in struct {
-			Facts Facts
+			Facts problems.Facts
 			Local doctor.Local
 		}
 		randomize(r, reflect.ValueOf(&in).Elem())
 		in.Facts.Own = in.Local.Examine(nil)
 
-		for _, p := range Find(in.Facts) {
+		for _, p := range problems.Find(in.Facts) {
 			if !slices.Contains(codes.InStatus, p.Code) {
 				t.Fatalf("codes.InStatus lacks the code of %+v", p)
 			}
@@ -122,13 +132,13 @@ func TestProblemsAreMergedByCode(t *testing.T) {
 		"earlier, known":      {"me", "", "cannot save entries: full", []string{codes.EntriesUnsaved}},
 		"earlier, new":        {"me", "", "frozen", []string{codes.EntriesUnsaved, codes.Other}},
 	} {
-		f := Facts{
+		f := problems.Facts{
 			Stats: api.Stats{"agent": {"name": "me"}, "gossip": {}, api.StatsWaits: {"founding": "it was invited"}},
 			Own:   []api.Finding{{Check: "entries", Level: api.LevelFault, Code: tt.code, Text: tt.text}},
 		}
 		f.Stores.Members = []api.KVMember{{Name: tt.unsaved, Unsaved: "full"}}
 		var got []string
-		for _, p := range Find(f) {
+		for _, p := range problems.Find(f) {
 			got = append(got, p.Code)
 		}
 		if want := append([]string{"waits-for-founding"}, tt.want...); !slices.Equal(got, want) {

@@ -30,8 +30,8 @@ func onlyHeld(instances []service.Decision) (members []string) {
 }
 
 // addHeld adds a fault: no agent checks the service, and agents that start now do not list it.
-func (l *list) addHeld(name string, members []string) {
-	f := finding(api.LevelFault, codes.ServiceHeld, checkServices, "start the agent there, or open its gossip port",
+func (l *List) addHeld(name string, members []string) {
+	f := NewFinding(api.LevelFault, codes.ServiceHeld, checkServices, "start the agent there, or open its gossip port",
 		"%s gets traffic without checks, and only on failed members: %s", name, phrase.Some(members))
-	l.add("service "+name+" has no running agent", name, f)
+	l.Add("service "+name+" has no running agent", name, f)
 }

@@ -12,7 +12,7 @@ import (
 // addMembers adds one problem for all failed members, and one for all flapping members.
 //
 // held_test.go tests the warning about failed members.
-func (l *list) addMembers(members []api.Member) {
+func (l *List) addMembers(members []api.Member) {
 	var failed, held, flapping []string
 	alive := 0
 	for _, m := range members {
@@ -39,8 +39,8 @@ func (l *list) addMembers(members []api.Member) {
 
 	slices.Sort(flapping)
 	if len(flapping) > 0 {
-		remedy := runAdvice("why", flapping[0], "NAME")
-		f := finding(api.LevelWarn, codes.MembersFlapping, checkMembers, remedy, "flapping: %s", phrase.Some(flapping))
+		remedy := RunAdvice("why", flapping[0], "NAME")
+		f := NewFinding(api.LevelWarn, codes.MembersFlapping, checkMembers, remedy, "flapping: %s", phrase.Some(flapping))
 		l.addAbout(flapping, "is flapping", "are flapping", f)
 	}
 }

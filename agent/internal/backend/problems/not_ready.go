@@ -24,7 +24,7 @@ func Ready(stats api.Stats) *bool {
 // addWaits adds a fault for each reason why the agent is not ready.
 //
 // view/ready/ready.go decides the reasons, and cmd/gossip/testdata/status.txtar tests the fault.
-func (l *list) addWaits(f Facts) {
+func (l *List) addWaits(f Facts) {
 	const title = "this agent is not ready"
 	const remedy = "run `gossip doctor`"
 	ready := Ready(f.Stats)
@@ -35,12 +35,12 @@ func (l *list) addWaits(f Facts) {
 	distrust := f.Nodes.Confidence.Distrust()
 	waits := f.Stats[api.StatsWaits]
 	for _, name := range slices.Sorted(maps.Keys(waits)) {
-		l.addLocal(title, finding(api.LevelFault, codes.WaitsFor+name, checkReady, remedy,
+		l.addLocal(title, NewFinding(api.LevelFault, codes.WaitsFor+name, checkReady, remedy,
 			"%s, and waits for %s: %s", title, name, waits[name]))
 	}
 
 	// An agent can be unready, or distrust its view, without naming a wait.
 	if len(waits) == 0 && (distrust != "" || !*ready) {
-		l.addLocal(title, finding(api.LevelFault, codes.NotReady, checkReady, remedy, "%s", cmp.Or(distrust, title)))
+		l.addLocal(title, NewFinding(api.LevelFault, codes.NotReady, checkReady, remedy, "%s", cmp.Or(distrust, title)))
 	}
 }

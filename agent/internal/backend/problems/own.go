@@ -21,7 +21,7 @@ var waitCausedBy = map[string]string{
 
 // addOwn adds what 'gossip doctor' finds about the agent itself. known has the findings that the
 // list already has from other facts, which are not added twice.
-func (l *list) addOwn(f Facts, known []api.Finding) {
+func (l *List) addOwn(f Facts, known []api.Finding) {
 	for _, own := range f.Own {
 		if own.Code == "" { // agents up to version 0.5.0 send no codes
 			own.Code = earlierCode(own, known)
@@ -37,11 +37,11 @@ func (l *list) addOwn(f Facts, known []api.Finding) {
 		case own.Check == balancer.Check:
 			l.addBalancer(own)
 		case own.Code == codes.CheckRedirected:
-			l.add("the check of "+own.Subject+" tests only a redirect", own.Subject, own)
+			l.Add("the check of "+own.Subject+" tests only a redirect", own.Subject, own)
 		case own.Code == codes.TCPFailing:
-			l.add("a TCP port is closed", "", own)
+			l.Add("a TCP port is closed", "", own)
 		case own.Code == codes.UndoSpace:
-			l.add("the space for undos is nearly used up", "", own)
+			l.Add("the space for undos is nearly used up", "", own)
 		default:
 			l.addUnlessKnown(own, known, f.Stats["agent"]["name"])
 		}
@@ -50,7 +50,7 @@ func (l *list) addOwn(f Facts, known []api.Finding) {
 
 // addUnlessKnown adds a finding of the doctor about the agent self, unless another source has
 // reported the same problem.
-func (l *list) addUnlessKnown(own api.Finding, known []api.Finding, self string) {
+func (l *List) addUnlessKnown(own api.Finding, known []api.Finding, self string) {
 	// The list may have the problem as a reason why the agent is not ready. Then reword that item,
 	// because the doctor has the better remedy.
 	waitCode := cmp.Or(waitCausedBy[own.Code], own.Code)
@@ -69,16 +69,16 @@ func (l *list) addUnlessKnown(own api.Finding, known []api.Finding, self string)
 
 // addOutages adds the services whose requests mostly fail. It is separate from addOwn, so that they
 // are listed as early as services that are down.
-func (l *list) addOutages(own []api.Finding) {
+func (l *List) addOutages(own []api.Finding) {
 	for _, f := range own {
 		if f.Code == api.CodeRequestsFail {
-			l.add("most requests to service "+f.Subject+" fail", f.Subject, f)
+			l.Add("most requests to service "+f.Subject+" fail", f.Subject, f)
 		}
 	}
 }
 
 // addBalancer adds a finding about a load balancer. Its text already names the member.
-func (l *list) addBalancer(f api.Finding) {
+func (l *List) addBalancer(f api.Finding) {
 	title := "a load balancer has a warning"
 	switch {
 	case f.Code == api.CodeManyRequestsFail:
@@ -88,5 +88,5 @@ func (l *list) addBalancer(f api.Finding) {
 	case f.Level == api.LevelFault:
 		title = "a load balancer has a fault"
 	}
-	l.add(title, f.Subject, f)
+	l.Add(title, f.Subject, f)
 }

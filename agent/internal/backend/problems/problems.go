@@ -11,6 +11,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/cluster/doctor"
 	"github.com/gossip/gossip/agent/internal/system/codes"
 	"github.com/gossip/gossip/agent/internal/system/phrase"
+	"github.com/gossip/gossip/agent/service"
 )
 
 // Facts are the answers of one agent. An answer that could not be read is the zero value.
@@ -19,10 +20,17 @@ type Facts struct {
 	Nodes    api.MembersResponse // with external nodes
 	Own      []api.Finding       // api.DoctorResponse.Local of a test of the agent itself
 	Stores   Stores
-	Rollouts []api.Rollout
-	Deploys  []api.DeployStatus
+	Deploys  Deploys
 	Sites    []api.Site
 	Failover api.FailoverListResponse
+}
+
+// Deploys is what package deploy/findings makes of the answers about deploys.
+type Deploys struct {
+	Problems []Problem
+	// Replaces reports whether a deploy is replacing an instance, so that its absence is no problem.
+	// It may be nil.
+	Replaces func(service.Decision) bool
 }
 
 // Problem is a fault or a warning. Its Subject is the name of the service or member, the key of the entry
@@ -41,14 +49,14 @@ const (
 	checkAccess   = "access"
 	checkMembers  = "members"
 	checkServices = "services"
-	checkRollouts = "rollouts"
 )
 
-type list []Problem
+// List collects problems.
+type List []Problem
 
 // Find returns the problems, the most important first.
 func Find(f Facts) []Problem {
-	var l list
+	var l List
 	l.addWaits(f)
 	l.addMembers(f.Nodes.Members)
 	// Judge the services only if the agent trusts its list of members, or has at least joined.
@@ -59,8 +67,7 @@ func Find(f Facts) []Problem {
 	}
 	l.addInvalidTags(f.Nodes.Members)
 	l.addOutages(f.Own)
-	l.addRollouts(f.Rollouts)
-	l.addDeploys(f.Deploys)
+	l = append(l, f.Deploys.Problems...)
 	l.addSites(f)
 
 	// addOwn must not repeat a finding, so collect what is known without it: the problems above, and
@@ -90,7 +97,8 @@ func Level(problems []Problem, complete bool) api.Level {
 	return api.LevelOK
 }
 
-func (l *list) add(title, subject string, findings ...api.Finding) {
+// Add adds each finding that is not OK, as a problem with this title and subject.
+func (l *List) Add(title, subject string, findings ...api.Finding) {
 	for _, f := range findings {
 		if f.Level != api.LevelOK {
 			f.Subject = subject
@@ -99,53 +107,31 @@ func (l *list) add(title, subject string, findings ...api.Finding) {
 	}
 }
 
-func (l *list) addLocal(title string, f api.Finding) {
+func (l *List) addLocal(title string, f api.Finding) {
 	*l = append(*l, Problem{Finding: f, Title: title, Local: true})
 }
 
-func finding(level api.Level, code, check, remedy, format string, args ...any) api.Finding {
+// NewFinding returns a finding whose text is made of format and args.
+func NewFinding(level api.Level, code, check, remedy, format string, args ...any) api.Finding {
 	return api.Finding{Check: check, Level: level, Code: code, Text: fmt.Sprintf(format, args...), Remedy: remedy}
 }
 
-// runAdvice returns the remedy that is one command, with an argument from the cluster.
-func runAdvice(command, argument, placeholder string) string {
+// RunAdvice returns the remedy that is one command, with an argument from the cluster.
+func RunAdvice(command, argument, placeholder string) string {
 	return "run `gossip " + command + " " + phrase.Argument(argument, placeholder) + "`"
 }
 
 // addAbout adds a finding about members. one and several continue the title after "1 member" and "2 members".
-func (l *list) addAbout(names []string, one, several string, f api.Finding) {
+func (l *List) addAbout(names []string, one, several string, f api.Finding) {
 	if len(names) == 1 {
-		l.add("1 member "+one, names[0], f)
+		l.Add("1 member "+one, names[0], f)
 	} else {
-		l.add(fmt.Sprintf("%d members %s", len(names), several), "", f)
-	}
-}
-
-// addRollouts warns about rollouts that are paused or rolling back.
-func (l *list) addRollouts(rollouts []api.Rollout) {
-	for _, r := range rollouts {
-		if r.State.Ended() || r.State == api.RolloutRunning {
-			continue
-		}
-
-		title := fmt.Sprintf("the rollout of %s is %s", r.Key, r.State)
-		remedy := runAdvice("rollout status", r.Key, "KEY")
-		if r.Options.Deploy {
-			title = fmt.Sprintf("the deploy of %s is %s", r.Options.Service, r.State)
-			remedy = runAdvice("deploy", r.Options.Service, "NAME")
-		}
-
-		code := codes.RollingBack
-		if r.State == api.RolloutPaused {
-			code = codes.RolloutPaused
-			remedy += ", then `gossip rollout resume` or `abort` with the ID " + r.ID
-		}
-		l.add(title, r.ID, finding(api.LevelWarn, code, checkRollouts, remedy, "%s: %s", title, r.Reason))
+		l.Add(fmt.Sprintf("%d members %s", len(names), several), "", f)
 	}
 }
 
 // addSites adds the problems of other sites and of failover rules, and the active failovers.
-func (l *list) addSites(f Facts) {
+func (l *List) addSites(f Facts) {
 	for _, site := range f.Sites {
 		title := fmt.Sprintf("site %s is %s", site.Name, site.State)
 		if site.State == api.SiteUp {
@@ -153,18 +139,18 @@ func (l *list) addSites(f Facts) {
 		}
 		for _, found := range doctor.ExamineSite(site) {
 			found.Text = "the site " + found.Text
-			l.add(title, "", found)
+			l.Add(title, "", found)
 		}
 	}
 
 	for _, a := range f.Failover.Active {
-		remedy := runAdvice("why -service", a.Service, "NAME")
-		found := finding(api.LevelWarn, codes.FailedOver, "failover", remedy,
+		remedy := RunAdvice("why -service", a.Service, "NAME")
+		found := NewFinding(api.LevelWarn, codes.FailedOver, "failover", remedy,
 			"the clients of %s get the instances in %s", a.Service, a.Site)
-		l.add(fmt.Sprintf("service %s has failed over to %s", a.Service, a.Site), "", found)
+		l.Add(fmt.Sprintf("service %s has failed over to %s", a.Service, a.Site), "", found)
 	}
 
-	l.add("a failover rule has a problem", "", doctor.ExamineRules(f.Failover.Checks)...)
+	l.Add("a failover rule has a problem", "", doctor.ExamineRules(f.Failover.Checks)...)
 }
 
 // byImportance puts faults first. Within a level the checks take turns, so that many findings of one

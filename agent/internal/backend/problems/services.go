@@ -45,9 +45,9 @@ func Explain(d service.Decision) string {
 // worker that a deploy is replacing causes no problem. Then it adds the instances without checks.
 //
 // held_test.go and cmd/gossip/testdata/status.txtar test it.
-func (l *list) addServices(members []api.Member, deploys []api.DeployStatus) {
+func (l *List) addServices(members []api.Member, deploys Deploys) {
 	instances := Instances(members)
-	beingReplaced := func(d service.Decision) bool { return replacesWorker(deploys, d) }
+	beingReplaced := func(d service.Decision) bool { return deploys.Replaces != nil && deploys.Replaces(d) }
 	for _, name := range slices.Sorted(maps.Keys(instances)) {
 		all := instances[name]
 		var troubled []service.Decision
@@ -58,7 +58,7 @@ func (l *list) addServices(members []api.Member, deploys []api.DeployStatus) {
 		}
 		held := onlyHeld(all) // not empty if all available instances are on failed members
 		down := !slices.ContainsFunc(all, Available) && !slices.ContainsFunc(all, beingReplaced)
-		remedy := runAdvice("why -service", name, "NAME")
+		remedy := RunAdvice("why -service", name, "NAME")
 		if slices.ContainsFunc(all, suggestsOverload) {
 			remedy += "; " + overloadAdvice
 		}
@@ -71,17 +71,17 @@ func (l *list) addServices(members []api.Member, deploys []api.DeployStatus) {
 			if len(troubled) > 0 {
 				example = troubled[0]
 			}
-			f := finding(api.LevelFault, codes.ServiceDown, checkServices, remedy,
+			f := NewFinding(api.LevelFault, codes.ServiceDown, checkServices, remedy,
 				"%s has no healthy instance; on %s, %s", name, example.Node.Name, Explain(example))
-			l.add("service "+name+" is down", name, f)
+			l.Add("service "+name+" is down", name, f)
 		case len(troubled) > 0:
 			where := troubled[0].Node.Name
 			if len(troubled) > 1 {
 				where += fmt.Sprintf(" (and %d more)", len(troubled)-1)
 			}
-			f := finding(api.LevelWarn, codes.ServiceDegraded, checkServices, remedy,
+			f := NewFinding(api.LevelWarn, codes.ServiceDegraded, checkServices, remedy,
 				"%s on %s: %s", name, where, Explain(troubled[0]))
-			l.add("service "+name+" is degraded", name, f)
+			l.Add("service "+name+" is degraded", name, f)
 		}
 	}
 

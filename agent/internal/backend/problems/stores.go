@@ -46,7 +46,7 @@ func (s Stores) byName() doctor.Stores {
 
 // addStores adds the problems with the entries, handlers and DNS copies of members, and the members
 // that do not answer. All members with the same problem share one finding.
-func (l *list) addStores(s Stores, own []api.Finding) {
+func (l *List) addStores(s Stores, own []api.Finding) {
 	stores := s.byName()
 	stores.TCPFails = slices.ContainsFunc(own, func(f api.Finding) bool { return f.Code == codes.TCPFailing })
 
@@ -69,7 +69,7 @@ func (l *list) addStores(s Stores, own []api.Finding) {
 		switch f.Check {
 		case "handlers":
 			key := stores.Members[members[0]].FailingKey
-			l.add("the handler of "+cmp.Or(phrase.Service(key), key)+" fails", key, f)
+			l.Add("the handler of "+cmp.Or(phrase.Service(key), key)+" fails", key, f)
 		case "dns":
 			l.addAbout(members, "has a problem with another DNS server", "have problems with other DNS servers", f)
 		default:
@@ -78,8 +78,8 @@ func (l *list) addStores(s Stores, own []api.Finding) {
 	}
 
 	if silent := s.Silent(); len(silent) > 0 {
-		remedy := runAdvice("doctor", silent[0], "NAME")
-		f := finding(api.LevelWarn, codes.MembersSilent, checkMembers, remedy,
+		remedy := RunAdvice("doctor", silent[0], "NAME")
+		f := NewFinding(api.LevelWarn, codes.MembersSilent, checkMembers, remedy,
 			"alive, but without an answer: %s", phrase.Some(silent))
 		l.addAbout(silent, "does not answer", "do not answer", f)
 	}

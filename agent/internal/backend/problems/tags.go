@@ -44,7 +44,7 @@ func InvalidTags(tags map[string]string, registered []service.Instance, only str
 }
 
 // addInvalidTags adds one problem for all live members with invalid tags.
-func (l *list) addInvalidTags(members []api.Member) {
+func (l *List) addInvalidTags(members []api.Member) {
 	causes := map[string]string{} // the first of each member
 	for _, m := range members {
 		if m.Status != api.StatusAlive || m.External {
@@ -60,6 +60,6 @@ func (l *list) addInvalidTags(members []api.Member) {
 
 	names := slices.Sorted(maps.Keys(causes))
 	remedy := "correct the tags of " + phrase.Some(names) + " with `gossip tags set`, or where they are configured"
-	f := finding(api.LevelWarn, codes.InvalidTags, checkMembers, remedy, "on %s, %s", names[0], causes[names[0]])
+	f := NewFinding(api.LevelWarn, codes.InvalidTags, checkMembers, remedy, "on %s, %s", names[0], causes[names[0]])
 	l.addAbout(names, "has an invalid tag", "have invalid tags", f)
 }

@@ -13,7 +13,7 @@ import (
 
 // addUnchecked warns if a tag adds an instance to a service that other hosts define. A tag such as
 // role=web may be meant only as a description, but it attracts traffic even without a server.
-func (l *list) addUnchecked(members []api.Member, instances map[string][]service.Decision) {
+func (l *List) addUnchecked(members []api.Member, instances map[string][]service.Decision) {
 	// Find what each member has registered, and the services that any member defines.
 	registered := make(map[string][]service.Instance, len(members))
 	defined := map[string]bool{} // in lower case, as in DNS
@@ -43,8 +43,8 @@ func (l *list) addUnchecked(members []api.Member, instances map[string][]service
 		}
 
 		remedy := "define the service there too, or remove the tag role=" + name + " or svc:" + name
-		l.add("service "+name+" has unchecked instances", name,
-			finding(api.LevelWarn, codes.UncheckedInstances, checkServices, remedy,
+		l.Add("service "+name+" has unchecked instances", name,
+			NewFinding(api.LevelWarn, codes.UncheckedInstances, checkServices, remedy,
 				"%s gets traffic on %s because of a tag, without a health check", name, phrase.Some(hosts)))
 	}
 }

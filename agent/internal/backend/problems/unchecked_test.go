@@ -38,8 +38,8 @@ func TestUncheckedInstances(t *testing.T) {
 		"the definition is gone": {left, role, false},
 	} {
 		tt.a.Name, tt.b.Name = "a", "b"
-		var l list
-		l.addServices([]api.Member{tt.a, tt.b}, nil)
+		var l List
+		l.addServices([]api.Member{tt.a, tt.b}, Deploys{})
 		got := slices.ContainsFunc(l, func(p Problem) bool {
 			return p.Code == "unchecked-instances" && p.Level == api.LevelWarn
 		})

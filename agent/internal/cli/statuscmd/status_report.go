@@ -12,6 +12,7 @@ import (
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/client"
 	"github.com/gossip/gossip/agent/internal/backend/problems"
+	"github.com/gossip/gossip/agent/internal/deploy/findings"
 	"github.com/gossip/gossip/agent/internal/deploy/rollout"
 	"github.com/gossip/gossip/agent/internal/system/phrase"
 	"github.com/gossip/gossip/agent/service"
@@ -118,8 +119,7 @@ func (f statusFacts) problems() []problems.Problem {
 		Nodes:    f.nodes.value,
 		Own:      f.doctor.value.Local,
 		Stores:   f.stores.value,
-		Rollouts: f.rollouts.value,
-		Deploys:  f.deploys.value,
+		Deploys:  findings.Of(f.rollouts.value, f.deploys.value),
 		Sites:    f.sites.value.Sites,
 		Failover: f.failover.value,
 	})
@@ -222,7 +222,7 @@ func (r *statusReport) addServices(f statusFacts) {
 	// A deployed service that has no host is listed, too, without instances.
 	instances := problems.Instances(f.nodes.value.Members)
 	for _, s := range f.deploys.value {
-		if _, listed := instances[s.Service]; !listed && problems.WithoutHosts(s) {
+		if _, listed := instances[s.Service]; !listed && findings.WithoutHosts(s) {
 			instances[s.Service] = nil
 		}
 	}
@@ -292,7 +292,7 @@ func (r *statusReport) addDeployed(f statusFacts) {
 
 		// Show a key without a value only if a rollout has tried to give it one. Hide the key of a
 		// retired service, whose release was deleted after its last deploy.
-		if !e.Deleted || (d.Later != nil && !problems.Retired(f.rollouts.value, e.Key)) {
+		if !e.Deleted || (d.Later != nil && !findings.Retired(f.rollouts.value, e.Key)) {
 			r.Deployed = append(r.Deployed, d)
 		}
 	}
@@ -325,8 +325,8 @@ func (f *statusFacts) describeDeployed(e api.Entry) deployedValue {
 
 	for _, s := range f.deploys.value {
 		if api.DeployKey(s.Service) == e.Key {
-			d.Differs = problems.Differing(s)
-			d.NoHosts = problems.WithoutHosts(s)
+			d.Differs = findings.Differing(s)
+			d.NoHosts = findings.WithoutHosts(s)
 		}
 	}
 	return d

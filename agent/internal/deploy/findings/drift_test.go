@@ -1,4 +1,4 @@
-package problems
+package findings
 
 import (
 	"fmt"
@@ -20,7 +20,7 @@ func TestDriftOnlyWarns(t *testing.T) {
 		host("a", api.HostReady, stopped, kept), host("b", api.HostReady, stopped, api.Drift{Text: "brief"}), host("c", api.HostMaintenance, stopped),
 	}}
 	var got []string
-	for _, p := range Find(Facts{Deploys: []api.DeployStatus{s}}) {
+	for _, p := range problemsOf(s) {
 		got = append(got, fmt.Sprintf("%s %s %s: %s", p.Level, p.Code, p.Text, p.Remedy))
 	}
 	want := []string{

@@ -1,4 +1,4 @@
-package problems
+package findings
 
 import (
 	"cmp"
@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/backend/problems"
 	"github.com/gossip/gossip/agent/internal/system/codes"
 	"github.com/gossip/gossip/agent/internal/system/phrase"
 )
@@ -80,14 +81,14 @@ func (l *list) addDifferences(s api.DeployStatus) {
 				f.Level = api.LevelFault
 			}
 		}
-		l.add("service "+s.Service+" "+title+" on "+where, s.Service, f)
+		l.Add("service "+s.Service+" "+title+" on "+where, s.Service, f)
 	}
 }
 
 // warning describes the group. It quotes the first difference, and only names the hosts that report
 // another text.
 func (g differenceGroup) warning(service, remedy string) api.Finding {
-	f := finding(api.LevelWarn, g.code, checkDeploys, remedy, "%s on %s: %s", service, phrase.Some(g.sameText), g.first.Text)
+	f := problems.NewFinding(api.LevelWarn, g.code, checkDeploys, remedy, "%s on %s: %s", service, phrase.Some(g.sameText), g.first.Text)
 	hasSameText := func(host string) bool { return slices.Contains(g.sameText, host) }
 	others := slices.DeleteFunc(slices.Clone(g.hosts), hasSameText)
 	if len(others) > 0 {
@@ -98,7 +99,7 @@ func (g differenceGroup) warning(service, remedy string) api.Finding {
 
 func repairAdvice(s api.DeployStatus) string {
 	if s.Unfinished() != nil { // the repair would replace the deploy
-		return runAdvice("deploy", s.Service, "NAME") + "; when its deploy has ended, deploy the release again to repair it"
+		return problems.RunAdvice("deploy", s.Service, "NAME") + "; when its deploy has ended, deploy the release again to repair it"
 	}
 	return "run `gossip deploy " + phrase.Argument(s.Service, "NAME") + " " +
 		phrase.Argument(s.Release, "RELEASE") + "` to repair it"

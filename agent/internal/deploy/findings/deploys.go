@@ -1,16 +1,15 @@
-package problems
+package findings
 
 import (
 	"slices"
 
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/backend/problems"
 	"github.com/gossip/gossip/agent/internal/deploy/bundle"
 	"github.com/gossip/gossip/agent/internal/system/codes"
 	"github.com/gossip/gossip/agent/internal/system/phrase"
 	"github.com/gossip/gossip/agent/service"
 )
-
-const checkDeploys = "deploys"
 
 // addDeploys adds the services that do not run their release, or may answer with another one.
 func (l *list) addDeploys(services []api.DeployStatus) {
@@ -49,16 +48,16 @@ func (l *list) addHostsWithoutRelease(s api.DeployStatus) {
 
 	if len(unhandled) > 0 {
 		remedy := "run `sudo gossip service init " + phrase.Argument(s.Service, "NAME") + " ...` there"
-		f := finding(api.LevelWarn, codes.HandlerMissing, checkDeploys, remedy,
+		f := problems.NewFinding(api.LevelWarn, codes.HandlerMissing, checkDeploys, remedy,
 			"%s gets traffic on %s, but has no handler for its deploys there", s.Service, phrase.Some(unhandled))
-		l.add("service "+s.Service+" has hosts without its handler", s.Service, f)
+		l.Add("service "+s.Service+" has hosts without its handler", s.Service, f)
 	}
 	if len(behind) > 0 {
-		remedy := runAdvice("deploy", s.Service, "NAME")
-		f := finding(api.LevelWarn, codes.ReleaseMissing, checkDeploys, remedy,
+		remedy := problems.RunAdvice("deploy", s.Service, "NAME")
+		f := problems.NewFinding(api.LevelWarn, codes.ReleaseMissing, checkDeploys, remedy,
 			"%s gets traffic on %s, but its release %s is not installed there",
 			s.Service, phrase.Some(behind), bundle.Name(s.Release, s.Files))
-		l.add("service "+s.Service+" has hosts without its release", s.Service, f)
+		l.Add("service "+s.Service+" has hosts without its release", s.Service, f)
 	}
 }
 
@@ -91,7 +90,7 @@ func WithoutHosts(s api.DeployStatus) bool { return s.Release != "" && len(s.Hos
 
 func (l *list) addWithoutHosts(s api.DeployStatus) {
 	name := phrase.Argument(s.Service, "NAME")
-	f := finding(api.LevelWarn, codes.NoHosts, checkDeploys,
+	f := problems.NewFinding(api.LevelWarn, codes.NoHosts, checkDeploys,
 		"start its hosts, or run `sudo gossip service init "+name+" ...` on another; "+
 			"if it is no longer needed, run `gossip deploy "+name+" -retire`",
 		"%s has the release %s, but no host", s.Service, bundle.Name(s.Release, s.Files))
@@ -99,7 +98,7 @@ func (l *list) addWithoutHosts(s api.DeployStatus) {
 		f.Level = api.LevelFault
 		f.Text += ", and a load balancer uses it"
 	}
-	l.add("service "+s.Service+" has no host", s.Service, f)
+	l.Add("service "+s.Service+" has no host", s.Service, f)
 }
 
 // Retired reports whether a key without a value is that of a service whose release was deleted after

@@ -1,4 +1,4 @@
-package problems
+package findings
 
 import (
 	"fmt"
@@ -50,7 +50,7 @@ func TestDifferences(t *testing.T) {
 		for _, state := range []api.RolloutState{api.RolloutPromoted, api.RolloutPaused} {
 			s := api.DeployStatus{Service: "web", Release: "v2", Hosts: tt.hosts, Deploys: []api.Deploy{{Rollout: api.Rollout{State: state}}}}
 			var got []string
-			for _, p := range Find(Facts{Deploys: []api.DeployStatus{s}}) {
+			for _, p := range problemsOf(s) {
 				got = append(got, fmt.Sprintf("%s %s %s", p.Level, p.Code, p.Text))
 				repairs := state.Ended() && name != "tolerated" && name != "unknown"
 				if strings.Contains(p.Remedy, "`gossip deploy web v2`") != repairs || p.Subject != "web" {

@@ -1,4 +1,4 @@
-package problems
+package findings
 
 import (
 	"slices"
@@ -6,8 +6,13 @@ import (
 	"testing"
 
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/backend/problems"
 	"github.com/gossip/gossip/agent/service"
 )
+
+func problemsOf(s api.DeployStatus) []problems.Problem {
+	return problems.Find(problems.Facts{Deploys: Of(nil, []api.DeployStatus{s})})
+}
 
 func TestDeployWarnings(t *testing.T) {
 	release := "v2@sha256:" + strings.Repeat("0123456789abcdef", 4)
@@ -22,7 +27,7 @@ func TestDeployWarnings(t *testing.T) {
 		{Name: "stale", State: api.HostReady, Release: "v1", Serves: true},
 	}}
 	var got []string
-	for _, p := range Find(Facts{Deploys: []api.DeployStatus{s}}) {
+	for _, p := range problemsOf(s) {
 		got = append(got, string(p.Level)+": "+p.Text)
 	}
 	if want := []string{
@@ -32,16 +37,16 @@ func TestDeployWarnings(t *testing.T) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 	s.Deploys = []api.Deploy{{Rollout: api.Rollout{State: api.RolloutRunning}}}
-	if found := Find(Facts{Deploys: []api.DeployStatus{s}}); len(found) > 0 {
+	if found := problemsOf(s); len(found) > 0 {
 		t.Errorf("during a deploy: %+v", found)
 	}
 }
 
 func TestReleaseWithoutHosts(t *testing.T) {
 	for balanced, want := range map[bool]api.Level{true: api.LevelFault, false: api.LevelWarn} {
-		found := Find(Facts{
+		found := problems.Find(problems.Facts{
 			Nodes:   api.MembersResponse{Members: []api.Member{{Name: "gone", Status: api.StatusLeft, Tags: map[string]string{"svc:web": "80"}}}},
-			Deploys: []api.DeployStatus{{Service: "web", Release: "v1", Balanced: balanced}},
+			Deploys: Of(nil, []api.DeployStatus{{Service: "web", Release: "v1", Balanced: balanced}}),
 		})
 		if len(found) != 1 || found[0].Level != want || found[0].Code != "no-hosts" || !strings.Contains(found[0].Remedy, "`gossip deploy web -retire`") {
 			t.Errorf("balanced %v: %+v", balanced, found)

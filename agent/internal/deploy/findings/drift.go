@@ -1,10 +1,11 @@
-package problems
+package findings
 
 import (
 	"slices"
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/backend/problems"
 	"github.com/gossip/gossip/agent/internal/system/codes"
 	"github.com/gossip/gossip/agent/internal/system/phrase"
 )
@@ -32,7 +33,7 @@ func (l *list) addDrift(s api.DeployStatus) {
 			d.Remedy = repairAdvice(s)
 		}
 		where := phrase.Some(hosts[d.Text])
-		l.add("service "+s.Service+" has a problem with "+d.Part+" on "+where, s.Service,
-			finding(api.LevelWarn, codes.Drift, checkDeploys, d.Remedy, "%s on %s: %s", s.Service, where, d.Text))
+		l.Add("service "+s.Service+" has a problem with "+d.Part+" on "+where, s.Service,
+			problems.NewFinding(api.LevelWarn, codes.Drift, checkDeploys, d.Remedy, "%s on %s: %s", s.Service, where, d.Text))
 	}
 }

@@ -1,0 +1,54 @@
+// Package findings decides which rollouts and deploys need attention, for 'gossip status' and the web
+// page. Like package problems, it is pure, and uses only answers of the RPC protocol.
+package findings
+
+import (
+	"fmt"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/backend/problems"
+	"github.com/gossip/gossip/agent/internal/system/codes"
+	"github.com/gossip/gossip/agent/service"
+)
+
+// Values of api.Finding.Check.
+const (
+	checkRollouts = "rollouts"
+	checkDeploys  = "deploys"
+)
+
+type list struct{ problems.List }
+
+// Of returns the part of problems.Facts for these rollouts and deployed services.
+func Of(rollouts []api.Rollout, services []api.DeployStatus) problems.Deploys {
+	var l list
+	l.addRollouts(rollouts)
+	l.addDeploys(services)
+	return problems.Deploys{
+		Problems: l.List,
+		Replaces: func(d service.Decision) bool { return replacesWorker(services, d) },
+	}
+}
+
+// addRollouts warns about rollouts that are paused or rolling back.
+func (l *list) addRollouts(rollouts []api.Rollout) {
+	for _, r := range rollouts {
+		if r.State.Ended() || r.State == api.RolloutRunning {
+			continue
+		}
+
+		title := fmt.Sprintf("the rollout of %s is %s", r.Key, r.State)
+		remedy := problems.RunAdvice("rollout status", r.Key, "KEY")
+		if r.Options.Deploy {
+			title = fmt.Sprintf("the deploy of %s is %s", r.Options.Service, r.State)
+			remedy = problems.RunAdvice("deploy", r.Options.Service, "NAME")
+		}
+
+		code := codes.RollingBack
+		if r.State == api.RolloutPaused {
+			code = codes.RolloutPaused
+			remedy += ", then `gossip rollout resume` or `abort` with the ID " + r.ID
+		}
+		l.Add(title, r.ID, problems.NewFinding(api.LevelWarn, code, checkRollouts, remedy, "%s: %s", title, r.Reason))
+	}
+}
