@@ -17,8 +17,6 @@ import (
 	"github.com/gossip/gossip/agent/internal/catalog/rollback"
 	"github.com/gossip/gossip/agent/internal/cluster"
 	"github.com/gossip/gossip/agent/internal/config"
-	"github.com/gossip/gossip/agent/internal/deploy/install/follow"
-	"github.com/gossip/gossip/agent/internal/deploy/rollout"
 	"github.com/gossip/gossip/agent/internal/dns/dnsbridge"
 	"github.com/gossip/gossip/agent/internal/entries"
 	"github.com/gossip/gossip/agent/internal/event"
@@ -96,18 +94,13 @@ type Agent struct {
 	services       *registry.Registry // of this agent
 	updates        *update.Updater
 	balancers      *balancer.Balancers
-	rollouts       *rollout.Manager
-	installs       *follow.Installers
+	deploys        deploys
 	backend        *backend.Backend
 	frontend       *frontend.Frontend
 	checkRuns      func() uint64
 	runningScripts atomic.Int32      // number of entry handlers that are running
 	dns            *dnsbridge.Bridge // nil if off
 	syslog         *syslog.Feed      // nil if off
-
-	// startedRollouts has the same value as rollouts. The entry handlers read this copy, because
-	// they start before the rollouts do.
-	startedRollouts atomic.Pointer[rollout.Manager]
 
 	dataDir    string       // this agent's directory; "" if off
 	dataDirErr error        // why the directory is off although data_dir is set

@@ -9,7 +9,6 @@ import (
 	"github.com/gossip/gossip/agent/internal/catalog/rollback"
 	"github.com/gossip/gossip/agent/internal/cluster/peer"
 	"github.com/gossip/gossip/agent/internal/config"
-	"github.com/gossip/gossip/agent/internal/deploy/rollout"
 	"github.com/gossip/gossip/agent/internal/entries"
 	"github.com/gossip/gossip/agent/internal/event/handler"
 	"github.com/gossip/gossip/agent/internal/nodedir"
@@ -36,8 +35,8 @@ func (a *Agent) openKV() error {
 		Handlers:       specs,
 		HandlerGrace:   handlerGrace,
 		HandlerTimeout: a.cfg.HandlerTimeout,
-		Direction:      rollout.Direction,
-		Candidates:     rollout.Candidates,
+		Direction:      rolloutDirection,
+		Candidates:     rolloutCandidates,
 		Run:            a.runEntryHandler,
 		View:           a.View(),
 		Network:        a.cluster.Gossip(),
@@ -64,7 +63,7 @@ func (a *Agent) openKV() error {
 		Cluster:  a.cluster,
 		Invited:  invitedStore,
 		Adopt:    a.cfg.KVConflict == config.ConflictAdopt,
-		Rollouts: rollout.Unfinished,
+		Rollouts: unfinishedRollouts,
 		Now:      a.host.Now,
 		Log:      log,
 	})
@@ -108,10 +107,8 @@ func (a *Agent) runEntryHandler(ctx context.Context, command string, env []strin
 		Shell:   a.host.Shell,
 	}
 
-	if rollouts := a.startedRollouts.Load(); rollouts != nil {
-		finish := rollouts.DrainForRetry(ctx, env)
-		defer finish()
-	}
+	finish := a.drainForRetry(ctx, env)
+	defer finish()
 
 	a.runningScripts.Add(1)
 	defer a.runningScripts.Add(-1)

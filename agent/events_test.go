@@ -12,6 +12,7 @@ import (
 
 	"github.com/gossip/gossip/agent"
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/access"
 	"github.com/gossip/gossip/agent/internal/config"
 	"github.com/gossip/gossip/agent/internal/event"
 	"github.com/gossip/gossip/agent/internal/keyfile"
@@ -107,7 +108,7 @@ func TestNewSeedsLoseNoEvent(t *testing.T) {
 		f.Down(2)
 		f.Must(f.Nth(0).UserEvent("deploy", nil, false))
 		f.Run(p.With(1), 2)
-		if events, _ := f.Nth(2).Parts().Session.UserEvents(); len(events) != 1 {
+		if events, _ := f.Nth(2).Parts().Backend.As(access.Caller{Level: access.Read}).UserEvents(); len(events) != 1 {
 			t.Errorf("got the events %v", events)
 		}
 	})

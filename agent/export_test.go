@@ -1,11 +1,13 @@
 package agent
 
 import (
+	"github.com/gossip/gossip/agent/internal/access"
 	"github.com/gossip/gossip/agent/internal/backend"
 	"github.com/gossip/gossip/agent/internal/cluster"
 	"github.com/gossip/gossip/agent/internal/entries"
 	"github.com/gossip/gossip/agent/internal/entries/kv"
 	"github.com/gossip/gossip/agent/internal/event"
+	"github.com/gossip/gossip/agent/internal/frontend"
 	"github.com/gossip/gossip/agent/internal/registry"
 	"github.com/gossip/gossip/agent/internal/storesync"
 	"github.com/gossip/gossip/agent/internal/update"
@@ -19,9 +21,6 @@ func HoldStore(a *Agent, f func()) {
 	})
 }
 
-// UninstalledReason is the output of an instance that awaits its release.
-const UninstalledReason = uninstalledReason
-
 // Parts are the private parts that the tests in this folder use. Those tests are in package
 // agent_test, because their helpers import this package.
 type Parts struct {
@@ -32,7 +31,7 @@ type Parts struct {
 	Identity *storesync.Identity
 	KV       *entries.Store
 	Services *registry.Registry
-	Session  backend.Session
+	Session  frontend.Session
 	Updates  *update.Updater
 }
 
@@ -46,7 +45,7 @@ func (a *Agent) Parts() Parts {
 		Identity: a.identity,
 		KV:       a.kv,
 		Services: a.services,
-		Session:  a.session(),
+		Session:  a.openSession(access.Caller{Name: "test", Level: access.Operate}),
 		Updates:  a.updates,
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent"
+	"github.com/gossip/gossip/agent/internal/deploy"
 	"github.com/gossip/gossip/agent/internal/host"
 	"github.com/gossip/gossip/agent/internal/registry/definition"
 	"github.com/gossip/gossip/agent/internal/simulation/clustertest"
@@ -69,7 +70,7 @@ func TestMissedReleaseHoldsOnlyItsService(t *testing.T) {
 			f.Stop(cfg.NodeName)
 			start()
 			expect("after a restart", 0, held)
-			f.Must(f.Nth(1).Parts().Services.Maintenance("", true, agent.UninstalledReason))
+			f.Must(f.Nth(1).Parts().Services.Maintenance("", true, deploy.UninstalledReason))
 			expect("with a misleading reason", time.Second, "operator operator")
 			f.Must(f.Nth(1).Parts().Services.Maintenance("", false, ""))
 			f.Write(inmemory.Name(0), key, "v2")

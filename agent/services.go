@@ -86,25 +86,11 @@ func (a *Agent) startServices() {
 // newCatchUp takes the services out of traffic, unless the agent has merely restarted. before has the
 // instances that the last run of this agent has left in the store.
 func (a *Agent) newCatchUp(before []service.Instance) *entries.CatchUp {
-	traffic := trafficHolds{Registry: a.services, installs: a.installs, endAfterInstall: a.endHoldAfterInstall}
-
 	// If the agent has services, but the store has none of its instances, they count as withdrawn. The
 	// host must then catch up, however briefly it was away.
 	published := len(before) > 0
 	withdrawn := !published && a.services.HasServices()
-	return a.kv.NewCatchUp(traffic, published, withdrawn)
-}
-
-// checkWorker runs the check of a worker, and returns its status and output. If the installer's
-// latest report confirms the status last, it uses that report, which costs nothing. Otherwise it
-// asks for a fresh observation. The gate needs one, and so does a new status, because the report may
-// be older than the last observation.
-func (a *Agent) checkWorker(ctx context.Context, name string, last service.Status) (service.Status, string) {
-	report, _, _ := a.installs.Report(name)
-	if status, output := report.Check(); status == last {
-		return status, output
-	}
-	return a.installs.Look(ctx, name).Check()
+	return a.kv.NewCatchUp(a.trafficHolds(), published, withdrawn)
 }
 
 // publisher returns the function by which the registry publishes the instances of this agent. That

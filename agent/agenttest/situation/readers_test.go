@@ -21,6 +21,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/access"
 	"github.com/gossip/gossip/agent/internal/backend"
 	"github.com/gossip/gossip/agent/internal/backend/monitoring"
+	"github.com/gossip/gossip/agent/internal/deploy"
 	"github.com/gossip/gossip/agent/internal/dns/dnsbridge"
 	"github.com/gossip/gossip/agent/internal/frontend/consulapi"
 	"github.com/gossip/gossip/agent/internal/frontend/webapi"
@@ -51,7 +52,7 @@ func newReaders(t *testing.T) *readers {
 	r.store.SetAssessor(r)
 	session := backend.New(t.Context(), backend.Config{View: r.store, Logs: logs.New(logs.Options{})}).As(access.Caller{Level: access.Read})
 	r.consul = consulapi.New(consulapi.Config{Open: func(access.Caller) consulapi.Backend { return session }})
-	r.page = webapi.New(func(access.Caller) webapi.Backend { return session })
+	r.page = webapi.New(func(access.Caller) webapi.Backend { return deploy.Operations{}.For(session) })
 	r.metrics = &monitoring.Server{Collect: func(_ access.Caller, p *monitoring.Page) error {
 		p.Traffic(r.store.Load())
 		return nil

@@ -9,7 +9,6 @@ import (
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/access"
 	"github.com/gossip/gossip/agent/internal/backend/problems"
-	"github.com/gossip/gossip/agent/internal/deploy/findings"
 	"github.com/gossip/gossip/agent/internal/view"
 )
 
@@ -30,7 +29,7 @@ func (s Session) Attention(ctx context.Context) (Attention, error) {
 
 	// Collect the slow facts in parallel. An error leaves a gap, but does not end the report.
 	var errOwn, errStores, errSites, errDeploys, errFailover error
-	var deployed api.DeployStatusResponse
+	var readDeploys func() (problems.Deploys, error)
 	var asking sync.WaitGroup
 	if s.sees(access.Diagnoses, "") {
 		asking.Go(func() {
@@ -39,7 +38,7 @@ func (s Session) Attention(ctx context.Context) (Attention, error) {
 			facts.Own = resp.Local
 		})
 	}
-	asking.Go(func() { deployed, errDeploys = s.DeployStatus(ctx, api.DeployStatusRequest{}) })
+	asking.Go(func() { readDeploys = s.b.cfg.Deploys.Examine(ctx, s) })
 	if s.sees(access.Entries, "") {
 		facts.Stores, errStores = s.storeFacts(ctx)
 	}
@@ -51,8 +50,7 @@ func (s Session) Attention(ctx context.Context) (Attention, error) {
 	for _, m := range snap.Nodes() {
 		facts.Nodes.Members = append(facts.Nodes.Members, view.ToAPI(m, snap.Marks.Of(m.Name)))
 	}
-	rollouts, errRollouts := s.visibleRollouts("")
-	facts.Deploys = findings.Of(rollouts, deployed.Services)
+	facts.Deploys, errDeploys = readDeploys()
 	errSites = s.b.cfg.Entries.Synced()
 	if errSites == nil {
 		facts.Sites = s.describeSites()
@@ -64,7 +62,7 @@ func (s Session) Attention(ctx context.Context) (Attention, error) {
 	}
 
 	// A part that is hidden from the caller, or could not be read, never counts as healthy.
-	allRead := cmp.Or(errOwn, errStores, errSites, errRollouts, errDeploys, errFailover) == nil
+	allRead := cmp.Or(errOwn, errStores, errSites, errDeploys, errFailover) == nil
 	complete := s.caller.Scope == nil && len(facts.Stores.Silent()) == 0 && allRead
 	found := problems.Find(facts)
 	return Attention{problems.Level(found, complete), found}, nil

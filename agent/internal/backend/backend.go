@@ -18,7 +18,6 @@ import (
 	"github.com/gossip/gossip/agent/internal/catalog"
 	"github.com/gossip/gossip/agent/internal/cluster"
 	"github.com/gossip/gossip/agent/internal/cluster/peer"
-	"github.com/gossip/gossip/agent/internal/deploy/rollout"
 	"github.com/gossip/gossip/agent/internal/dns/dnsbridge"
 	"github.com/gossip/gossip/agent/internal/entries"
 	"github.com/gossip/gossip/agent/internal/event"
@@ -56,7 +55,7 @@ type Config struct {
 	Externals *catalog.Externals
 	Sites     *sites.Directory
 	Gateway   *gateway.Gateway
-	Rollouts  *rollout.Manager
+	Deploys   Deploys // nil: there are none
 	Registry  *registry.Registry
 	CheckRuns func() uint64
 	Updates   *update.Updater
@@ -108,6 +107,9 @@ type Exposure struct {
 func New(ctx context.Context, cfg Config) *Backend {
 	if cfg.Hang == nil {
 		cfg.Hang = func() error { return nil }
+	}
+	if cfg.Deploys == nil {
+		cfg.Deploys = noDeploys{cfg.Entries}
 	}
 	b := &Backend{cfg: cfg, life: ctx, started: time.Now(), log: cfg.Logs.Logger("agent")}
 	b.audit = access.Audit{Log: cfg.Logs.Logger("access")}

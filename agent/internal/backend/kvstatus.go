@@ -212,7 +212,7 @@ func (b *Backend) askEntry(ctx context.Context, req api.KVStatusRequest, m *repl
 // the DNS servers that get the zone from this agent, and whether this agent is open to its users.
 func (b *Backend) answerEntry(from string, key []byte, room int) ([]byte, error) {
 	if len(key) > 0 {
-		return b.cfg.Rollouts.AnswerEntry(from, key, room)
+		return b.cfg.Deploys.AnswerEntry(from, key, room)
 	}
 	status := b.cfg.Entries.Status("")
 	status.DNS = b.dnsCopies()

@@ -135,3 +135,44 @@ func (s Session) visibleEvent(e event.Event) event.Event {
 	}
 	return nil
 }
+
+// Permit gives the operations of package deploy the checks and the audit log of a Session, so that
+// they need none of their own.
+type Permit struct{ s Session }
+
+// PermitOf returns the Permit of a session's caller.
+func PermitOf(s Session) Permit { return Permit{s} }
+
+// Caller returns whom the Permit is for.
+func (p Permit) Caller() access.Caller { return p.s.caller }
+
+// Allow is access.Allow, and logs a refusal.
+func (p Permit) Allow(action access.Action, kind access.Kind, name string) error {
+	return p.s.allow(action, kind, name)
+}
+
+// AllowRead checks a request that names either a key or a prefix.
+func (p Permit) AllowRead(key string, isPrefix bool) error { return p.s.allowRead(key, isPrefix) }
+
+// AllowReadKey checks that the caller may read a key.
+func (p Permit) AllowReadKey(key string) error { return p.s.allowReadKey(key) }
+
+// AllowReadPrefix checks that the caller may read at least some of the keys below a prefix.
+func (p Permit) AllowReadPrefix(prefix string) error { return p.s.allowReadPrefix(prefix) }
+
+// Sees reports whether the caller may read a part of an answer. Unlike Allow, it logs no refusal.
+func (p Permit) Sees(kind access.Kind, name string) bool { return p.s.sees(kind, name) }
+
+// SeesService is Sees for a service.
+func (p Permit) SeesService(name string) bool { return p.s.seesService(name) }
+
+// SeesVersion reports whether the caller may read a value, which may be from before a deletion.
+func (p Permit) SeesVersion(key string, version uint64) bool { return p.s.seesVersion(key, version) }
+
+// View returns the members with the services that the caller may read.
+func (p Permit) View() *view.Store { return p.s.view() }
+
+// LogChange logs an operation with its result, and returns err.
+func (p Permit) LogChange(operation string, err error, name string) error {
+	return p.s.logChange(operation, err, name)
+}

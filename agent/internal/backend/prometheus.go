@@ -44,7 +44,7 @@ func (s Session) collect(p *monitoring.Page) {
 	snap := s.view().Load()
 	p.Gauge("gossip_build_info", "Version of the agent.", sample(1, "version", b.cfg.Version, "go", runtime.Version()))
 	hiddenFromCaller := func(name string) bool { return !s.seesService(name) }
-	released := slices.DeleteFunc(b.cfg.Rollouts.Deployed(), hiddenFromCaller)
+	released := slices.DeleteFunc(b.cfg.Deploys.Deployed(), hiddenFromCaller)
 	collectMembers(p, snap, released)
 	p.Traffic(snap, released...)
 	p.Gauge("gossip_view_synced", "1 if the agent has joined its cluster.", monitoring.Bool(snap.Confidence.Synced))
@@ -90,7 +90,7 @@ func (s Session) collect(p *monitoring.Page) {
 		p.Gauge("gossip_entries_saved", "1 if the latest entries are on the disk.", monitoring.Bool(err == nil))
 	}
 
-	s.collectRollouts(p)
+	b.cfg.Deploys.AddMetrics(s, p)
 	s.collectSites(p)
 	s.collectCredentials(p)
 

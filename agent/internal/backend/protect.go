@@ -101,7 +101,7 @@ func (b *Backend) describeKeys(list []api.Entry) {
 	if len(list) == 0 {
 		return
 	}
-	rollouts := b.cfg.Rollouts.Keys()
+	rollouts := b.cfg.Deploys.Keys()
 	for i, e := range list {
 		list[i].Protected = b.cfg.Entries.Protected(e.Key)
 		list[i].Rollout = rollouts[e.Key]
@@ -111,7 +111,7 @@ func (b *Backend) describeKeys(list []api.Entry) {
 // addRollout adds the protection and the running rollout of a key to its status. During a rollout
 // the status is never OK, because members may have different values.
 func (s Session) addRollout(ctx context.Context, key string, resp *api.KVStatusResponse) error {
-	id := s.b.cfg.Rollouts.Keys()[key]
+	id := s.b.cfg.Deploys.Keys()[key]
 	resp.Protected = s.b.cfg.Entries.Protected(key)
 	if resp.Entry != nil {
 		resp.Entry.Protected = resp.Protected
@@ -120,25 +120,14 @@ func (s Session) addRollout(ctx context.Context, key string, resp *api.KVStatusR
 	if id == "" {
 		return nil
 	}
-
-	r, err := s.b.cfg.Rollouts.Status(ctx, api.RolloutStatusRequest{ID: id}, s.rolloutViewer())
-	if err != nil {
-		return err
-	}
-	resp.OK = false
-	resp.Rollout = new(s.visibleRollout(r))
-	holders := s.b.cfg.Rollouts.Holders(id)
-	for i, m := range resp.Members {
-		resp.Members[i].Candidate = holders[m.Name]
-	}
-	return nil
+	return s.b.cfg.Deploys.AddRollout(ctx, s, id, resp)
 }
 
 // plainKeys looks at the keys whose handlers fail on members. It reports for each whether it
 // exists, and is neither protected nor rolled out. A key may not exist because a member has
 // shortened it.
 func (b *Backend) plainKeys(members iter.Seq[api.KVMember]) map[string]bool {
-	rollouts := b.cfg.Rollouts.Keys()
+	rollouts := b.cfg.Deploys.Keys()
 	plain := map[string]bool{}
 	for m := range members {
 		key := m.FailingKey

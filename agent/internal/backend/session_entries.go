@@ -3,10 +3,10 @@ package backend
 import (
 	"context"
 	"slices"
+	"strings"
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/access"
-	"github.com/gossip/gossip/agent/internal/deploy/rollout"
 	"github.com/gossip/gossip/agent/internal/entries/kv"
 )
 
@@ -15,7 +15,7 @@ func kindOf(key string) access.Kind {
 	switch {
 	case kv.KindOf(key).Secret:
 		return access.Tokens
-	case rollout.IsRecord(key):
+	case strings.HasPrefix(key, kv.RolloutPrefix):
 		return access.RolloutRecords
 	case kv.Internal(key) && !kv.Reserved(key):
 		return access.Externals
@@ -64,7 +64,7 @@ func (s Session) KVRoom(ctx context.Context, req api.KVRoomRequest) (api.KVRoomR
 	}
 
 	resp, err := s.b.cfg.Entries.Room(req)
-	rollouts := s.b.cfg.Rollouts.Keys()
+	rollouts := s.b.cfg.Deploys.Keys()
 	var newlyProtected []string
 	for i, c := range resp.Changes {
 		runningID, hasRollouts := rollouts[c.Key] // the ID is empty if all rollouts of the key have ended
@@ -78,7 +78,7 @@ func (s Session) KVRoom(ctx context.Context, req api.KVRoomRequest) (api.KVRoomR
 		}
 	}
 	if len(newlyProtected) > 0 {
-		resp.Readers = s.b.cfg.Rollouts.Readers(ctx, newlyProtected)
+		resp.Readers = s.b.cfg.Deploys.Readers(ctx, newlyProtected)
 	}
 	return resp, err
 }

@@ -9,7 +9,6 @@ import (
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/access"
-	"github.com/gossip/gossip/agent/internal/deploy/rollout"
 	"github.com/gossip/gossip/agent/internal/registry/definition"
 )
 
@@ -186,7 +185,7 @@ func (s Session) ServiceMaintenance(_ context.Context, req api.ServiceMaintenanc
 	// Deploys leave out hosts in maintenance, so the instance may lack the release of its service.
 	endsMaintenance := !req.On && !req.Drain
 	if endsMaintenance && !req.Force {
-		if err := rollout.MayEndMaintenance(s.b.cfg.Entries, s.b.cfg.Registry.Services(), req.ID); err != nil {
+		if err := s.b.cfg.Deploys.MayEndMaintenance(req.ID); err != nil {
 			return api.Done{}, s.logChange(operation, err, req.ID)
 		}
 	}

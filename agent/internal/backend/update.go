@@ -100,7 +100,7 @@ func (b *Backend) update(ctx context.Context, req api.ServiceUpdateRequest, send
 		b.cfg.Balancers.PreStop()
 		var rollouts sync.WaitGroup
 		defer rollouts.Wait()
-		rollouts.Go(func() { b.cfg.Rollouts.PreStop(limited) })
+		rollouts.Go(func() { b.cfg.Deploys.PreStop(limited) })
 		return b.cfg.Updates.PreStop(limited, r.Progress)
 	case api.UpdateChange:
 		awaitChange := func(id uint64, changed <-chan struct{}) error {

@@ -70,7 +70,7 @@ func (s Session) allowWrite(keys []string, force bool) error {
 // safeguard that the write has bypassed.
 func (b *Backend) writeEntries(ctx context.Context, req api.KVWriteRequest) (api.KVWriteResponse, error) {
 	// Note the rollouts and protections as they are before the write.
-	rollouts := b.cfg.Rollouts.Keys()
+	rollouts := b.cfg.Deploys.Keys()
 	newlyProtected := map[string]bool{}
 	lastProtected := ""
 	for _, w := range req.Writes {
@@ -104,7 +104,7 @@ func (b *Backend) writeEntries(ctx context.Context, req api.KVWriteRequest) (api
 //   - A protected key causes a warning, unless this very write has protected it (newlyProtected).
 //   - A key that rollouts have changed in the past causes a warning, unless the client has shown it.
 //
-// rollouts is the result of Rollouts.Keys from before the write.
+// rollouts is the result of Deploys.Keys from before the write.
 func (b *Backend) reportBypasses(
 	req api.KVWriteRequest, resp *api.KVWriteResponse, rollouts map[string]string, newlyProtected map[string]bool,
 ) {

@@ -12,6 +12,8 @@ import (
 	"github.com/gossip/gossip/agent/internal/access"
 	"github.com/gossip/gossip/agent/internal/backend"
 	"github.com/gossip/gossip/agent/internal/config"
+	"github.com/gossip/gossip/agent/internal/frontend/rpc"
+	"github.com/gossip/gossip/agent/internal/frontend/webapi"
 	"github.com/gossip/gossip/agent/internal/host"
 	"github.com/gossip/gossip/agent/internal/logs"
 	"github.com/gossip/gossip/agent/internal/system/life"
@@ -23,6 +25,7 @@ type Config struct {
 	Addrs    config.Addresses
 	Sockets  host.Sockets // nil: those of the machine
 	Backend  *backend.Backend
+	Open     func(access.Caller) Session // Backend.As, with the operations of deploys
 	Version  string
 	Logs     *logs.Log
 	// LocalToken and SaveLocalToken are those of host.Host.
@@ -30,6 +33,12 @@ type Config struct {
 	SaveLocalToken func(rpcAddr string) error
 	// Quit is called when a listener fails, or with nil when a client has made the agent leave.
 	Quit func(reason error)
+}
+
+// Session is what RPC and the web page need of a caller's session.
+type Session interface {
+	rpc.Backend
+	webapi.Backend
 }
 
 // Frontend serves the clients of an agent. The zero value has no listeners.

@@ -45,7 +45,7 @@ func (f *Frontend) StartHTTP(dnsAddr string) error {
 			"/metrics":    status,
 			"/healthz":    status,
 			"/readyz":     status,
-			webapi.Prefix: webapi.New(func(c access.Caller) webapi.Backend { return f.cfg.Backend.As(c) }),
+			webapi.Prefix: webapi.New(func(c access.Caller) webapi.Backend { return f.cfg.Open(c) }),
 			ui.Prefix:     ui.Handler{},
 		},
 		Log: f.cfg.Logs.Std(),

@@ -31,7 +31,7 @@ func (f *Frontend) StartRPC() error {
 		}
 	}
 
-	open := func(c access.Caller) rpc.Backend { return f.cfg.Backend.As(c) }
+	open := func(c access.Caller) rpc.Backend { return f.cfg.Open(c) }
 	audit := access.Audit{Log: f.cfg.Logs.Logger("access")}
 	server := rpc.New(rpc.Config{Access: f.access.Caller, Watch: f.access.Watch, Audit: audit, Logger: log}, open)
 	f.life.Go(func() {

@@ -8,11 +8,8 @@ import (
 // This file is about the keys of entries. deploy_files.go checks the keys of signed releases.
 
 // Keys returns the keys whose rollouts the store still has, each with the ID of the one that has not
-// ended, or with "". A nil Manager has none.
+// ended, or with "".
 func (m *Manager) Keys() map[string]string {
-	if m == nil {
-		return nil
-	}
 	records, _ := m.loadOwn()
 	keys := map[string]string{}
 	for _, r := range records.all(m.store) {

@@ -199,6 +199,3 @@ func Unfinished(store kv.Reader) (keys []string) {
 	}
 	return keys
 }
-
-// IsRecord reports whether a key is that of a record of a rollout.
-func IsRecord(key string) bool { return strings.HasPrefix(key, prefix) }

@@ -188,7 +188,7 @@ func (m *Manager) read() (own, others bool) {
 
 	var toDecode []*kv.Entry
 	for _, e := range changes {
-		if !IsRecord(e.Key) {
+		if !strings.HasPrefix(e.Key, prefix) {
 			// Of the other entries, only the freeze and the keys with a rollout matter.
 			own = own || e.Key == kv.FreezeKey || m.hasRollout(e.Key)
 			continue

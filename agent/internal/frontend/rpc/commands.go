@@ -15,7 +15,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/view"
 )
 
-// Backend is a backend.Session. Its methods are called from many goroutines at a time. The client
+// Backend is a caller's session. Its methods are called from many goroutines at a time. The client
 // gets the text of their errors, so Serf's texts must come from here. If the context ends, the client
 // has disconnected or the server closes.
 type Backend interface {
@@ -75,16 +75,7 @@ type Backend interface {
 	ClusterFound(context.Context, api.ClusterFoundRequest) (api.ClusterFoundResponse, error)
 	ClusterAdopt(context.Context, api.ClusterRequest) (api.ClusterAdoptResponse, error)
 	ClusterMerge(context.Context, api.ClusterRequest) (api.ClusterMergeResponse, error)
-	RolloutStart(context.Context, api.RolloutStartRequest) (api.Rollout, error)
-	RolloutUndo(context.Context, api.RolloutUndoRequest) (api.Rollout, error)
 	Requests(context.Context, api.RequestsRequest) (api.RequestsResponse, error)
-	DeployStatus(context.Context, api.DeployStatusRequest) (api.DeployStatusResponse, error)
-	DeployLog(context.Context, api.DeployLogRequest) (api.DeployLog, error)
-	DeployRetire(context.Context, api.DeployRetireRequest) (api.Done, error)
-	DeployAnnounce(context.Context, api.DeployAnnounceRequest) (api.Done, error)
-	RolloutStatus(context.Context, api.RolloutStatusRequest) (api.Rollout, error)
-	RolloutList(context.Context, api.RolloutListRequest) (api.RolloutListResponse, error)
-	RolloutControl(context.Context, api.RolloutControlRequest) (api.Rollout, error)
 	Services(context.Context, api.ServicesRequest) (api.ServicesResponse, error)
 	ServiceRegister(context.Context, api.ServiceRegisterRequest) (api.ServiceRegisterResponse, error)
 	ServiceDeregister(context.Context, api.ServiceDeregisterRequest) (api.Done, error)
@@ -106,10 +97,12 @@ type Backend interface {
 	FailoverCheck(context.Context, api.FailoverCheckRequest) (api.FailoverCheckResponse, error)
 	FailoverSet(context.Context, api.FailoverRule) (api.FailoverSetResponse, error)
 	FailoverDelete(context.Context, api.FailoverDeleteRequest) (api.Done, error)
+
+	DeployBackend
 }
 
 // commands has all commands by name. It is never modified.
-var commands = map[string]command{
+var commands = withDeploys(map[string]command{
 	api.CommandHandshake:       withBody((*conn).handshake),
 	api.CommandAuth:            withBody((*conn).authenticate),
 	api.CommandEvent:           withBody((*conn).userEvent),
@@ -156,17 +149,6 @@ var commands = map[string]command{
 	api.CommandClusterAdopt:  call(Backend.ClusterAdopt),
 	api.CommandClusterMerge:  call(Backend.ClusterMerge),
 
-	api.CommandRolloutStart:   call(Backend.RolloutStart),
-	api.CommandRolloutUndo:    call(Backend.RolloutUndo),
-	api.CommandRolloutStatus:  call(Backend.RolloutStatus),
-	api.CommandRolloutList:    call(Backend.RolloutList),
-	api.CommandRolloutControl: call(Backend.RolloutControl),
-	api.CommandRequests:       call(Backend.Requests),
-	api.CommandDeployStatus:   call(Backend.DeployStatus),
-	api.CommandDeployLog:      call(Backend.DeployLog),
-	api.CommandDeployRetire:   call(Backend.DeployRetire),
-	api.CommandDeployAnnounce: call(Backend.DeployAnnounce),
-
 	api.CommandServices:           call(Backend.Services),
 	api.CommandServiceRegister:    call(Backend.ServiceRegister),
 	api.CommandServiceDeregister:  call(Backend.ServiceDeregister),
@@ -181,6 +163,7 @@ var commands = map[string]command{
 	api.CommandBalancer:            waits(streamed(Backend.Balancer), nil),
 	api.CommandBalancerAnswer:      call(Backend.BalancerAnswer),
 	api.CommandBalancerForget:      call(Backend.BalancerForget),
+	api.CommandRequests:            call(Backend.Requests),
 
 	api.CommandTokenList:   call(Backend.TokenList),
 	api.CommandTokenNew:    call(Backend.TokenNew),
@@ -196,7 +179,7 @@ var commands = map[string]command{
 	api.CommandFailoverCheck:  call(Backend.FailoverCheck),
 	api.CommandFailoverSet:    call(Backend.FailoverSet),
 	api.CommandFailoverDelete: call(Backend.FailoverDelete),
-}
+})
 
 // Commands returns the names of all commands.
 func Commands() []string { return slices.Sorted(maps.Keys(commands)) }

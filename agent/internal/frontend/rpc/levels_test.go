@@ -10,6 +10,7 @@ import (
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/access"
 	"github.com/gossip/gossip/agent/internal/backend"
+	"github.com/gossip/gossip/agent/internal/deploy"
 )
 
 // All commands that are not listed here require the level Operate.
@@ -34,7 +35,7 @@ func TestLevelOfEachCommand(t *testing.T) {
 	} {
 		allowed = append(allowed, more...)
 		c := &conn{srv: &Server{cfg: Config{Logger: hclog.NewNullLogger()}}, greeted: true, level: access.Level(level)}
-		c.backend = new(backend.Backend).As(access.Caller{Level: c.level})
+		c.backend = deploy.Operations{}.For(new(backend.Backend).As(access.Caller{Level: c.level}))
 		for command := range commands {
 			if got := c.refusal(command) == "" && !denied(&conn{srv: c.srv, backend: c.backend}, command); got != slices.Contains(allowed, command) {
 				t.Errorf("level %v, %s: allowed is %v", c.level, command, got)

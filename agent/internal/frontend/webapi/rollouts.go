@@ -4,15 +4,55 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"net/http"
 	"reflect"
 	"strconv"
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
-	ops "github.com/gossip/gossip/agent/internal/backend"
+	"github.com/gossip/gossip/agent/internal/deploy"
 	"github.com/gossip/gossip/agent/internal/entries/diff"
 )
+
+// DeployBackend is what a deploy.Session adds.
+type DeployBackend interface {
+	DeployStatus(context.Context, api.DeployStatusRequest) (api.DeployStatusResponse, error)
+	RolloutStart(context.Context, api.RolloutStartRequest) (api.Rollout, error)
+	RolloutUndo(context.Context, api.RolloutUndoRequest) (api.Rollout, error)
+	RolloutStatus(context.Context, api.RolloutStatusRequest) (api.Rollout, error)
+	RolloutList(context.Context, api.RolloutListRequest) (api.RolloutListResponse, error)
+	RolloutControl(context.Context, api.RolloutControlRequest) (api.Rollout, error)
+	RolloutRepeat(ctx context.Context, key, id string, version *uint64) (api.Rollout, error)
+	FollowDeploys(context.Context, func(deploy.Deploys, error) bool) error
+	Releases(ctx context.Context, key string) (deploy.Releases, error)
+}
+
+var deployEndpoints = map[string]endpoint{
+	"deploys": {http.MethodGet, ofService(func(ctx context.Context, b Backend, name string) (any, error) {
+		return b.DeployStatus(ctx, api.DeployStatusRequest{Service: name})
+	})},
+
+	"rollouts":        {http.MethodGet, (*session).listRollouts},
+	"rollouts/status": {http.MethodGet, (*session).rolloutStatus},
+	"rollouts/diff":   {http.MethodGet, (*session).rolloutDiff},
+	"rollouts/start":  {http.MethodPost, (*session).startRollout},
+	"rollouts/undo":   {http.MethodPost, (*session).undoRollout},
+	"rollouts/pause":  {http.MethodPost, controlRollout(api.RolloutPause)},
+	"rollouts/resume": {http.MethodPost, controlRollout(api.RolloutResume)},
+	"rollouts/abort":  {http.MethodPost, controlRollout(api.RolloutAbort)},
+
+	"rollouts/approve":    {http.MethodPost, controlRollout(api.RolloutApprove)},
+	"rollouts/skip-watch": {http.MethodPost, controlRollout(api.RolloutSkipWatch)},
+	"rollouts/repeat":     {http.MethodPost, (*session).repeatRollout},
+	"releases":            {http.MethodGet, (*session).releases},
+}
+
+// withDeploys adds the endpoints of deploys to a table.
+func withDeploys(table map[string]endpoint) map[string]endpoint {
+	maps.Copy(table, deployEndpoints)
+	return table
+}
 
 // maxRolloutRequest has room for the largest value in base64, and for many names of members.
 const maxRolloutRequest = 1 << 20
@@ -57,13 +97,13 @@ const rolloutInterval = 200 * time.Millisecond
 
 // rolloutList has all rollouts without their members, or why the agent cannot list them.
 type rolloutList struct {
-	ops.Deploys
+	deploy.Deploys
 	Error string `json:"error,omitempty"`
 }
 
-func newRolloutList(deploys ops.Deploys, err error) *rolloutList {
+func newRolloutList(deploys deploy.Deploys, err error) *rolloutList {
 	if err != nil {
-		return &rolloutList{ops.Deploys{Rollouts: []ops.Deploy{}, Deployed: []ops.Deployed{}}, err.Error()}
+		return &rolloutList{deploy.Deploys{Rollouts: []deploy.Deploy{}, Deployed: []deploy.Deployed{}}, err.Error()}
 	}
 	return &rolloutList{Deploys: deploys}
 }
@@ -72,7 +112,7 @@ func newRolloutList(deploys ops.Deploys, err error) *rolloutList {
 // most once per rolloutInterval.
 func (s *session) rollouts(ctx context.Context, send func(message) bool) {
 	var shown *rolloutList
-	err := s.backend.FollowDeploys(ctx, func(deploys ops.Deploys, err error) bool {
+	err := s.backend.FollowDeploys(ctx, func(deploys deploy.Deploys, err error) bool {
 		if next := newRolloutList(deploys, err); !reflect.DeepEqual(next, shown) {
 			shown = next
 			if !send(message{kind: "rollouts", data: next}) {
@@ -88,7 +128,7 @@ func (s *session) rollouts(ctx context.Context, send func(message) bool) {
 		}
 	})
 	if err != nil {
-		send(message{kind: "rollouts", data: newRolloutList(ops.Deploys{}, err)})
+		send(message{kind: "rollouts", data: newRolloutList(deploy.Deploys{}, err)})
 	}
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/access"
 	ops "github.com/gossip/gossip/agent/internal/backend"
 	"github.com/gossip/gossip/agent/internal/cluster/history"
+	"github.com/gossip/gossip/agent/internal/deploy"
 	"github.com/gossip/gossip/agent/internal/event"
 	"github.com/gossip/gossip/agent/internal/sites"
 	"github.com/gossip/gossip/agent/internal/update/balancer"
@@ -25,14 +26,13 @@ import (
 // Prefix is where the API is served.
 const Prefix = "/v1/gossip/"
 
-// Backend is a backend.Session.
+// Backend is a caller's session.
 type Backend interface {
 	Why(context.Context, api.WhyRequest) (api.WhyResponse, error)
 	Doctor(context.Context, api.DoctorRequest) (api.DoctorResponse, error)
 	Attention(context.Context) (ops.Attention, error)
 	Balancers(service string) ([]balancer.State, error)
 	Requests(context.Context, api.RequestsRequest) (api.RequestsResponse, error)
-	DeployStatus(context.Context, api.DeployStatusRequest) (api.DeployStatusResponse, error)
 	Versions(context.Context, api.VersionsRequest) (api.VersionsResponse, error)
 	FollowEvent(context.Context, api.EventReceiptsRequest, func(api.EventReceipt)) (api.EventReceiptsResponse, error)
 	MemberChecks(ctx context.Context, member string) (ops.Checks, error)
@@ -42,14 +42,6 @@ type Backend interface {
 	KVHistory(context.Context, api.KVHistoryRequest) (api.KVHistoryResponse, error)
 	KVStatus(context.Context, api.KVStatusRequest) (api.KVStatusResponse, error)
 	KVWatch(context.Context, api.KVWatchRequest) (api.KVWatchResponse, error)
-	RolloutStart(context.Context, api.RolloutStartRequest) (api.Rollout, error)
-	RolloutUndo(context.Context, api.RolloutUndoRequest) (api.Rollout, error)
-	RolloutStatus(context.Context, api.RolloutStatusRequest) (api.Rollout, error)
-	RolloutList(context.Context, api.RolloutListRequest) (api.RolloutListResponse, error)
-	RolloutControl(context.Context, api.RolloutControlRequest) (api.Rollout, error)
-	RolloutRepeat(ctx context.Context, key, id string, version *uint64) (api.Rollout, error)
-	FollowDeploys(context.Context, func(ops.Deploys, error) bool) error
-	Releases(ctx context.Context, key string) (ops.Releases, error)
 	Sites(context.Context, api.SitesRequest) (api.SitesResponse, error)
 	FailoverList(context.Context, api.FailoverListRequest) (api.FailoverListResponse, error)
 	FailoverCheck(context.Context, api.FailoverCheckRequest) (api.FailoverCheckResponse, error)
@@ -59,6 +51,8 @@ type Backend interface {
 	SeeServices(names ...string) error
 	Subscribe() (*event.Cursor, error)
 	Recent(since time.Time, limit int) ([]history.Change, error)
+
+	DeployBackend
 }
 
 // Server answers requests. Safe for concurrent use.
@@ -87,7 +81,7 @@ const replicationWait = 3 * time.Second
 const maxRecent = 1000
 
 // endpoints by path. Keys are parameters, because clients would change a path such as a/../b.
-var endpoints = map[string]endpoint{
+var endpoints = withDeploys(map[string]endpoint{
 	"view": {http.MethodGet, func(s *session, r *http.Request) (any, error) {
 		if r.URL.Query().Has("versions") {
 			s.versions.store(s.askVersions(r.Context(), nil))
@@ -120,9 +114,6 @@ var endpoints = map[string]endpoint{
 	"requests": {http.MethodGet, ofService(func(ctx context.Context, b Backend, name string) (any, error) {
 		return b.Requests(ctx, api.RequestsRequest{Service: name})
 	})},
-	"deploys": {http.MethodGet, ofService(func(ctx context.Context, b Backend, name string) (any, error) {
-		return b.DeployStatus(ctx, api.DeployStatusRequest{Service: name})
-	})},
 	"entries": {http.MethodGet, func(s *session, r *http.Request) (any, error) {
 		return s.backend.KVList(r.Context(), api.KVListRequest{
 			Key:    r.FormValue("prefix"),
@@ -151,26 +142,12 @@ var endpoints = map[string]endpoint{
 	"entries/protect":   {http.MethodPost, (*session).protectEntry},
 	"entries/unprotect": {http.MethodPost, (*session).unprotectEntry},
 
-	"rollouts":        {http.MethodGet, (*session).listRollouts},
-	"rollouts/status": {http.MethodGet, (*session).rolloutStatus},
-	"rollouts/diff":   {http.MethodGet, (*session).rolloutDiff},
-	"rollouts/start":  {http.MethodPost, (*session).startRollout},
-	"rollouts/undo":   {http.MethodPost, (*session).undoRollout},
-	"rollouts/pause":  {http.MethodPost, controlRollout(api.RolloutPause)},
-	"rollouts/resume": {http.MethodPost, controlRollout(api.RolloutResume)},
-	"rollouts/abort":  {http.MethodPost, controlRollout(api.RolloutAbort)},
-
-	"rollouts/approve":    {http.MethodPost, controlRollout(api.RolloutApprove)},
-	"rollouts/skip-watch": {http.MethodPost, controlRollout(api.RolloutSkipWatch)},
-	"rollouts/repeat":     {http.MethodPost, (*session).repeatRollout},
-	"releases":            {http.MethodGet, (*session).releases},
-
 	// These only tell a client with a token what it may do. They also accept POST, for which the
 	// listener has stricter rules.
 	"level/read":    {http.MethodGet, done},
 	"level/write":   {http.MethodGet, done},
 	"level/operate": {http.MethodGet, done},
-}
+})
 
 // ofService serves a request about one service.
 func ofService(read func(ctx context.Context, b Backend, name string) (any, error)) func(*session, *http.Request) (any, error) {
@@ -240,9 +217,9 @@ func fail(w http.ResponseWriter, err error) {
 	switch {
 	case access.Denied(err):
 		code = http.StatusForbidden
-	case errors.Is(err, ops.ErrUnknownRollout):
+	case errors.Is(err, deploy.ErrUnknownRollout):
 		code = http.StatusNotFound
-	case errors.Is(err, api.ErrProtected), errors.Is(err, ops.ErrRolloutChanged):
+	case errors.Is(err, api.ErrProtected), errors.Is(err, deploy.ErrRolloutChanged):
 		code = http.StatusConflict
 	case errors.Is(err, errUnsaved):
 		code = http.StatusInternalServerError

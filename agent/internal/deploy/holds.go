@@ -1,33 +1,43 @@
-package agent
+package deploy
 
 import (
 	"path"
 	"slices"
 
 	"github.com/gossip/gossip/agent/api"
-	"github.com/gossip/gossip/agent/internal/deploy/install/follow"
+	"github.com/gossip/gossip/agent/internal/config"
 	"github.com/gossip/gossip/agent/internal/entries"
 	"github.com/gossip/gossip/agent/internal/event/handler"
 	"github.com/gossip/gossip/agent/internal/registry"
 	"github.com/gossip/gossip/agent/service"
 )
 
-// uninstalledReason is the output of an instance that awaits its release. After a downgrade, 0.5.0 continues
+// UninstalledReason is the output of an instance that awaits its release. After a downgrade, 0.5.0 continues
 // the hold only with exactly this text.
-const uninstalledReason = entries.HoldReason +
+const UninstalledReason = entries.HoldReason +
 	": the release is not installed yet; 'gossip deploy' with the name of the service shows why"
 
-// holdUninstalled puts a hold on each deployed service that is new on this host: the service gets no
+// Holds keeps services out of traffic until their release is installed. As an entries.Traffic, it
+// also does so while entry handlers catch up.
+type Holds struct {
+	*registry.Registry
+	installs Installs
+}
+
+// Holds returns the holds on the services of this host.
+func (in Installs) Holds(services *registry.Registry) Holds { return Holds{services, in} }
+
+// HoldUninstalled puts a hold on each deployed service that is new on this host: the service gets no
 // traffic until its release is installed. The machine image of a new host may contain an older
 // release. The setting await_entry_handlers cannot do this job, because it does not cover a reload,
 // and would also take the other services of the host out of traffic.
 //
 // before has the instances from before this start or reload. Call await when the handlers of cfg
 // are running: await starts goroutines that end each hold after the install.
-func (a *Agent) holdUninstalled(cfg Config, before []service.Instance) (await func()) {
+func (h Holds) HoldUninstalled(cfg config.Config, before []service.Instance) (await func()) {
 	var held []string
 	for _, name := range uninstalledServices(cfg, before) {
-		newlyHeld := a.services.HoldService(name, uninstalledReason)
+		newlyHeld := h.HoldService(name, UninstalledReason)
 		if newlyHeld {
 			held = append(held, name)
 		}
@@ -35,14 +45,14 @@ func (a *Agent) holdUninstalled(cfg Config, before []service.Instance) (await fu
 
 	return func() {
 		for _, name := range held {
-			a.endHoldAfterInstall(name)
+			h.endHoldAfterInstall(name)
 		}
 	}
 }
 
 // uninstalledServices returns the names of the services that must wait for the install of their
 // release. before has the instances from before this start or reload. A name may appear twice.
-func uninstalledServices(cfg Config, before []service.Instance) []string {
+func uninstalledServices(cfg config.Config, before []service.Instance) []string {
 	specs, _, _ := handler.SplitEntries(cfg.EventHandlers) // they are validated
 
 	// Find the services that are new on this host, and have a handler for their release.
@@ -68,25 +78,18 @@ func uninstalledServices(cfg Config, before []service.Instance) []string {
 
 // endHoldAfterInstall waits in the background until the handlers have installed the release of a
 // service, and then returns the service to traffic.
-func (a *Agent) endHoldAfterInstall(name string) {
-	a.life.Go(func() {
-		if a.kv.AwaitCaughtUp(a.life, api.DeployKey(name)) {
-			a.services.EndHoldService(name)
+func (h Holds) endHoldAfterInstall(name string) {
+	h.installs.life.Go(func() {
+		if h.installs.store.AwaitCaughtUp(h.installs.life, api.DeployKey(name)) {
+			h.EndHoldService(name)
 		}
 	})
-}
-
-// trafficHolds implements entries.Traffic: it keeps services out of traffic while entry handlers catch up.
-type trafficHolds struct {
-	*registry.Registry
-	installs        *follow.Installers
-	endAfterInstall func(name string)
 }
 
 // HoldAlone reports whether a single service waits for the handlers of key, so that the whole host
 // need not. If the host has missed the entry, it begins that wait. This applies only to the handlers
 // of 'gossip service init', because those of the user may change any service.
-func (h trafficHolds) HoldAlone(key string, missed bool) bool {
+func (h Holds) HoldAlone(key string, missed bool) bool {
 	name := path.Base(path.Dir(key)) // the NAME of deploy/NAME/release
 	_, hasInstaller, _ := h.installs.Report(name)
 	if !hasInstaller || key != api.DeployKey(name) {
@@ -96,9 +99,9 @@ func (h trafficHolds) HoldAlone(key string, missed bool) bool {
 		return h.HoldsService(name)
 	}
 
-	newlyHeld := h.HoldService(name, uninstalledReason)
+	newlyHeld := h.HoldService(name, UninstalledReason)
 	if newlyHeld {
-		h.endAfterInstall(name)
+		h.endHoldAfterInstall(name)
 	}
 	return true
 }

@@ -1,4 +1,4 @@
-package backend
+package deploy
 
 import (
 	"cmp"
@@ -28,13 +28,13 @@ func (s Session) RolloutStart(ctx context.Context, req api.RolloutStartRequest) 
 }
 
 func (s Session) allowRollout(key string, o api.RolloutOptions) error {
-	if err := s.allow(access.Change, access.Entries, key); err != nil {
+	if err := s.permit.Allow(access.Change, access.Entries, key); err != nil {
 		return err
 	}
 	if o.Deploy && key == api.DeployKey(o.Service) {
 		return s.allowDeploy(access.Change, o.Service)
 	}
-	return s.allow(access.Change, access.Services, o.Service)
+	return s.permit.Allow(access.Change, access.Services, o.Service)
 }
 
 // startRollout checks the caller, and starts a rollout in its name.
@@ -43,8 +43,8 @@ func (s Session) startRollout(ctx context.Context, req rollout.Request) (api.Rol
 		return api.Rollout{}, err
 	}
 
-	if s.caller.Name != access.Anonymous {
-		req.Caller = s.caller.Name
+	if s.permit.Caller().Name != access.Anonymous {
+		req.Caller = s.permit.Caller().Name
 	}
 	// Only root is believed about the user of sudo. Other callers could name any user.
 	if req.Caller == "user:root" && req.SudoUser != "root" && userName().MatchString(req.SudoUser) {
@@ -52,19 +52,19 @@ func (s Session) startRollout(ctx context.Context, req rollout.Request) (api.Rol
 	}
 
 	req.Viewer = s.rolloutViewer()
-	r, err := s.b.cfg.Rollouts.Begin(ctx, req)
+	r, err := s.rollouts.Begin(ctx, req)
 	if req.DryRun || r.Existing { // nothing has changed
 		return s.visibleRollout(r), err
 	}
-	return r, s.logChange("rollout-start", err, req.Key)
+	return r, s.permit.LogChange("rollout-start", err, req.Key)
 }
 
 // RolloutUndo rolls the previous value of a key out.
 func (s Session) RolloutUndo(ctx context.Context, req api.RolloutUndoRequest) (api.Rollout, error) {
-	if err := s.allow(access.Change, access.Entries, req.Key); err != nil {
+	if err := s.permit.Allow(access.Change, access.Entries, req.Key); err != nil {
 		return api.Rollout{}, err
 	}
-	undo, err := s.b.cfg.Rollouts.Undoing(req)
+	undo, err := s.rollouts.Undoing(req)
 	if err != nil {
 		return api.Rollout{}, err
 	}
@@ -75,7 +75,7 @@ func (s Session) RolloutUndo(ctx context.Context, req api.RolloutUndoRequest) (a
 // RolloutRepeat rolls out the candidate of a past rollout again. Unless version is nil, the key
 // must still have that version.
 func (s Session) RolloutRepeat(ctx context.Context, key, id string, version *uint64) (api.Rollout, error) {
-	if err := s.allow(access.Change, access.Entries, key); err != nil {
+	if err := s.permit.Allow(access.Change, access.Entries, key); err != nil {
 		return api.Rollout{}, err
 	}
 	past, err := s.RolloutStatus(ctx, api.RolloutStatusRequest{Key: key, ID: id})
@@ -83,11 +83,11 @@ func (s Session) RolloutRepeat(ctx context.Context, key, id string, version *uin
 		return api.Rollout{}, err
 	}
 	if !s.seesValues(past) {
-		errDenied := s.allow(access.See, access.Deleted, past.Key)
+		errDenied := s.permit.Allow(access.See, access.Deleted, past.Key)
 		return api.Rollout{}, fmt.Errorf("cannot repeat rollout %s: %w", past.ID, errDenied)
 	}
 
-	req, err := s.b.cfg.Rollouts.Repeating(past.Key, past.ID, version)
+	req, err := s.rollouts.Repeating(past.Key, past.ID, version)
 	if err != nil {
 		return api.Rollout{}, err
 	}
@@ -97,12 +97,12 @@ func (s Session) RolloutRepeat(ctx context.Context, key, id string, version *uin
 // RolloutStatus returns a rollout.
 func (s Session) RolloutStatus(ctx context.Context, req api.RolloutStatusRequest) (api.Rollout, error) {
 	anyKey := req.Key == ""
-	if err := s.allowRead(req.Key, anyKey); err != nil {
+	if err := s.permit.AllowRead(req.Key, anyKey); err != nil {
 		return api.Rollout{}, err
 	}
-	r, err := s.b.cfg.Rollouts.Status(ctx, req, s.rolloutViewer())
+	r, err := s.rollouts.Status(ctx, req, s.rolloutViewer())
 	if err == nil {
-		err = s.allowReadKey(r.Key) // the request may have only an ID
+		err = s.permit.AllowReadKey(r.Key) // the request may have only an ID
 	}
 	if err != nil {
 		return api.Rollout{}, err
@@ -113,7 +113,7 @@ func (s Session) RolloutStatus(ctx context.Context, req api.RolloutStatusRequest
 // RolloutList returns running and past rollouts.
 func (s Session) RolloutList(_ context.Context, req api.RolloutListRequest) (api.RolloutListResponse, error) {
 	anyKey := req.Key == ""
-	if err := s.allowRead(req.Key, anyKey); err != nil {
+	if err := s.permit.AllowRead(req.Key, anyKey); err != nil {
 		return api.RolloutListResponse{}, err
 	}
 	list, err := s.visibleRollouts(req.Key)
@@ -121,8 +121,8 @@ func (s Session) RolloutList(_ context.Context, req api.RolloutListRequest) (api
 }
 
 func (s Session) visibleRollouts(key string) ([]api.Rollout, error) {
-	list, err := s.b.cfg.Rollouts.List(key, s.rolloutViewer())
-	list = slices.DeleteFunc(list, func(r api.Rollout) bool { return !s.sees(access.Entries, r.Key) })
+	list, err := s.rollouts.List(key, s.rolloutViewer())
+	list = slices.DeleteFunc(list, func(r api.Rollout) bool { return !s.permit.Sees(access.Entries, r.Key) })
 	for i, r := range list {
 		list[i] = s.visibleRollout(r)
 	}
@@ -131,13 +131,13 @@ func (s Session) visibleRollouts(key string) ([]api.Rollout, error) {
 
 // seesValues reports whether the caller may read the values of a rollout, which may be deleted by now.
 func (s Session) seesValues(r api.Rollout) bool {
-	return !r.State.Ended() || s.seesVersion(r.Key, cmp.Or(r.StableVersion, r.Version))
+	return !r.State.Ended() || s.permit.SeesVersion(r.Key, cmp.Or(r.StableVersion, r.Version))
 }
 
 func (s Session) rolloutViewer() rollout.Viewer {
 	return rollout.Viewer{
-		Handlers: func(key string) bool { return s.sees(access.Handlers, key) },
-		Key:      func(key string) bool { return s.sees(access.Entries, key) },
+		Handlers: func(key string) bool { return s.permit.Sees(access.Handlers, key) },
+		Key:      func(key string) bool { return s.permit.Sees(access.Entries, key) },
 	}
 }
 
@@ -146,22 +146,22 @@ func (s Session) visibleRollout(r api.Rollout) api.Rollout {
 	if r.Values != nil && !s.seesValues(r) {
 		r.Values = nil
 	}
-	r.Services = slices.DeleteFunc(slices.Clone(r.Services), func(name string) bool { return !s.seesService(name) })
+	r.Services = slices.DeleteFunc(slices.Clone(r.Services), func(name string) bool { return !s.permit.SeesService(name) })
 	return r
 }
 
 // RolloutControl carries out an action of an operator.
 func (s Session) RolloutControl(ctx context.Context, req api.RolloutControlRequest) (api.Rollout, error) {
-	if err := s.allow(access.Change, access.Entries, req.Key); err != nil {
+	if err := s.permit.Allow(access.Change, access.Entries, req.Key); err != nil {
 		return api.Rollout{}, err
 	}
-	r, err := s.b.cfg.Rollouts.Control(ctx, req, s.rolloutViewer())
+	r, err := s.rollouts.Control(ctx, req, s.rolloutViewer())
 	operation := "rollout-control"
 	if rollout.IsAction(req.Action) {
 		operation = "rollout-" + req.Action
 	}
 	r.Services = s.visibleRollout(r).Services
-	return r, s.logChange(operation, err, cmp.Or(r.Key, req.Key))
+	return r, s.permit.LogChange(operation, err, cmp.Or(r.Key, req.Key))
 }
 
 // collectRollouts adds metrics that count the latest rollout of each key, and any other that has

@@ -1,4 +1,4 @@
-package backend
+package deploy
 
 import (
 	"context"
@@ -16,7 +16,7 @@ func (s Session) DeployStatus(ctx context.Context, req api.DeployStatusRequest) 
 		return api.DeployStatusResponse{}, err
 	}
 
-	list, err := s.b.cfg.Rollouts.Deploys(ctx, names, s.rolloutViewer())
+	list, err := s.rollouts.Deploys(ctx, names, s.rolloutViewer())
 
 	// Remove the values and the output of handlers that the caller may not see.
 	for _, status := range list {
@@ -28,7 +28,7 @@ func (s Session) DeployStatus(ctx context.Context, req api.DeployStatusRequest) 
 			}
 		}
 		for i, h := range status.Hosts {
-			if h.State == api.HostFailed && !s.sees(access.Handlers, api.DeployKey(status.Service)) {
+			if h.State == api.HostFailed && !s.permit.Sees(access.Handlers, api.DeployKey(status.Service)) {
 				status.Hosts[i].Detail = "to see the output of its handler, use sudo, or a token with the level write"
 			}
 		}
@@ -46,14 +46,14 @@ func (s Session) servicesForDeployStatus(requested string) ([]string, error) {
 		return []string{requested}, nil
 	}
 
-	if err := s.allow(access.See, access.Members, ""); err != nil {
+	if err := s.permit.Allow(access.See, access.Members, ""); err != nil {
 		return nil, err
 	}
 	hiddenFromCaller := func(name string) bool {
-		seesOrDeploys := s.seesService(name) || s.caller.Scope.Deploys(name)
-		return !seesOrDeploys || !s.sees(access.Entries, api.DeployKey(name))
+		seesOrDeploys := s.permit.SeesService(name) || s.permit.Caller().Scope.Deploys(name)
+		return !seesOrDeploys || !s.permit.Sees(access.Entries, api.DeployKey(name))
 	}
-	return slices.DeleteFunc(s.b.cfg.Rollouts.Deployed(), hiddenFromCaller), nil
+	return slices.DeleteFunc(s.rollouts.Deployed(), hiddenFromCaller), nil
 }
 
 // DeployAnnounce makes earlier deploys of a service give way.
@@ -61,8 +61,8 @@ func (s Session) DeployAnnounce(ctx context.Context, req api.DeployAnnounceReque
 	if err := s.allowDeploy(access.Change, req.Service); err != nil {
 		return api.Done{}, err
 	}
-	err := s.b.cfg.Rollouts.Announce(ctx, req)
-	return api.Done{}, s.logChange("deploy-announce", err, req.Service)
+	err := s.rollouts.Announce(ctx, req)
+	return api.Done{}, s.permit.LogChange("deploy-announce", err, req.Service)
 }
 
 // DeployLog returns the end of the log of a release that has failed.
@@ -70,7 +70,7 @@ func (s Session) DeployLog(ctx context.Context, req api.DeployLogRequest) (api.D
 	if err := s.allowDeploy(access.Change, req.Service); err != nil {
 		return api.DeployLog{}, err
 	}
-	return s.b.cfg.Rollouts.Log(ctx, req)
+	return s.rollouts.Log(ctx, req)
 }
 
 // DeployRetire deletes the release of a service that no host has.
@@ -80,9 +80,9 @@ func (s Session) DeployRetire(ctx context.Context, req api.DeployRetireRequest) 
 	}
 
 	key := api.DeployKey(req.Service)
-	err := s.b.cfg.Rollouts.MayRetire(req.Service)
+	err := s.rollouts.MayRetire(req.Service)
 	if err == nil {
-		_, err = s.b.cfg.Entries.Protect(ctx, api.KVProtectRequest{Key: key, Remove: true})
+		_, err = s.store.Protect(ctx, api.KVProtectRequest{Key: key, Remove: true})
 	}
 	if err == nil {
 		_, err = s.KVWrite(ctx, api.KVWriteRequest{
@@ -90,16 +90,16 @@ func (s Session) DeployRetire(ctx context.Context, req api.DeployRetireRequest) 
 			Warned: []string{key},
 		})
 	}
-	return api.Done{}, s.logChange("deploy-retire", err, req.Service)
+	return api.Done{}, s.permit.LogChange("deploy-retire", err, req.Service)
 }
 
 // allowDeploy checks the caller's access to a service and to the key of its release. A scope that
 // names exactly this key does not need the service.
 func (s Session) allowDeploy(action access.Action, service string) error {
-	if !s.caller.Scope.Deploys(service) {
-		if err := s.allow(action, access.Services, service); err != nil {
+	if !s.permit.Caller().Scope.Deploys(service) {
+		if err := s.permit.Allow(action, access.Services, service); err != nil {
 			return err
 		}
 	}
-	return s.allow(action, access.Entries, api.DeployKey(service))
+	return s.permit.Allow(action, access.Entries, api.DeployKey(service))
 }

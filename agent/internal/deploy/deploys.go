@@ -1,4 +1,4 @@
-package backend
+package deploy
 
 import (
 	"bytes"
@@ -55,11 +55,11 @@ type Deployed struct {
 // FollowDeploys passes all deploys to report, or why this agent cannot list them: at once, and
 // whenever they may have changed. It returns when ctx ends, or when report returns false.
 func (s Session) FollowDeploys(ctx context.Context, report func(Deploys, error) bool) error {
-	if err := s.allowReadPrefix(""); err != nil {
+	if err := s.permit.AllowReadPrefix(""); err != nil {
 		return err
 	}
 	for {
-		records, members := s.b.cfg.Rollouts.Changes()
+		records, members := s.rollouts.Changes()
 		if !report(s.deploys()) {
 			return nil
 		}
@@ -81,7 +81,7 @@ func (s Session) deploys() (Deploys, error) {
 	}
 
 	all := Deploys{Rollouts: []Deploy{}, Deployed: []Deployed{}}
-	failures := s.b.cfg.Rollouts.FailedReturns()
+	failures := s.rollouts.FailedReturns()
 	for i, r := range list {
 		deployed, stable := s.describeStable(r.Key, list)
 
@@ -104,7 +104,7 @@ func (s Session) deploys() (Deploys, error) {
 // rollouts in list: the one that has set the value, and the newest that has tried to replace it.
 func (s Session) describeStable(key string, list []api.Rollout) (deployed Deployed, value []byte) {
 	deployed.Key = key
-	if e := s.b.cfg.Entries.Stable().Get(key); e != nil && !e.Deleted {
+	if e := s.store.Stable().Get(key); e != nil && !e.Deleted {
 		value = e.Value
 		deployed.Release = release(e.Value)
 		deployed.Version = uint64(e.Version)
@@ -135,7 +135,7 @@ func (d Deployed) worthListing(rollouts []api.Rollout) bool {
 // key, and deployed describes that value.
 func (s Session) describeDeploy(r api.Rollout, list []api.Rollout, deployed Deployed, stable []byte) Deploy {
 	deploy := Deploy{Rollout: r}
-	values := s.b.cfg.Rollouts.Values(r.ID)
+	values := s.rollouts.Values(r.ID)
 	if values == nil || !s.seesValues(r) {
 		return deploy
 	}
@@ -154,7 +154,7 @@ func (s Session) describeDeploy(r api.Rollout, list []api.Rollout, deployed Depl
 	// Only the rollout that has set the stable value can be undone. Undoing changes nothing: it
 	// builds the request for an undo, or returns why there can be none.
 	if deployed.Promoted == r.ID {
-		_, err := s.b.cfg.Rollouts.Undoing(api.RolloutUndoRequest{Key: r.Key, ID: r.ID})
+		_, err := s.rollouts.Undoing(api.RolloutUndoRequest{Key: r.Key, ID: r.ID})
 		deploy.CanUndo = err == nil
 	}
 	return deploy
@@ -191,7 +191,7 @@ type MemberRelease struct {
 
 // Releases asks all live members which value of a key they have.
 func (s Session) Releases(ctx context.Context, key string) (Releases, error) {
-	if err := s.allowReadKey(key); err != nil {
+	if err := s.permit.AllowReadKey(key); err != nil {
 		return Releases{}, err
 	}
 	if key == "" {
@@ -228,7 +228,7 @@ func (s Session) describeReleases(status api.KVStatusResponse, history api.KVHis
 	var candidate *Release
 	phases := map[string]api.RolloutPhase{}
 	if r := status.Rollout; r != nil {
-		if values := s.b.cfg.Rollouts.Values(r.ID); values != nil {
+		if values := s.rollouts.Values(r.ID); values != nil {
 			candidate = release(values.Candidate)
 		}
 		for _, m := range r.Members {
@@ -239,7 +239,7 @@ func (s Session) describeReleases(status api.KVStatusResponse, history api.KVHis
 	// Give each member a role. Its Status is a comparison with the stable value on this agent, so
 	// KVSame can also mean that neither has a value.
 	resp := Releases{Members: []MemberRelease{}}
-	snap := s.view().Load()
+	snap := s.permit.View().Load()
 	noStableValue := status.Entry == nil || status.Entry.Deleted
 	for _, m := range status.Members {
 		has := MemberRelease{Name: m.Name, Release: known[m.Version], Handlers: unfinished(m.Handlers)}
