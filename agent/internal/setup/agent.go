@@ -75,7 +75,7 @@ func (h host) contact(ctx context.Context, seeds []string) (stop func()) {
 	if len(seeds) > 0 {
 		running.Go(func() {
 			// The pause comes first, so that the saved members have time to answer.
-			for pause(ctx, seedPause) {
+			for Pause(ctx, seedPause) {
 				cfg := h.connection()
 				if s, _ := askAgent(ctx, cfg); s.alive != 1 {
 					continue // the agent does not answer, or has found a member

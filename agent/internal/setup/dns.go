@@ -73,7 +73,7 @@ func loopbackDNS(cfg config.Config) (netip.AddrPort, error) {
 
 // forwardDNS installs and tests the unit. It keeps one that the operator has written.
 func (h host) forwardDNS(ctx context.Context, opts Options) (changed bool, err error) {
-	stepsCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), stepTimeout)
+	stepsCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), StepTimeout)
 	defer cancel()
 	var log undoLog
 	changed, err = h.installDNS(stepsCtx, &log)
@@ -90,7 +90,7 @@ func (h host) forwardDNS(ctx context.Context, opts Options) (changed bool, err e
 // It adds the reverse of each step to log.
 func (h host) installDNS(ctx context.Context, log *undoLog) (changed bool, err error) {
 	onUndo := func(args ...string) {
-		*log = append(*log, func() error { return systemctl(ctx, args...) })
+		*log = append(*log, func() error { return Systemctl(ctx, args...) })
 	}
 
 	props, err := showUnit(ctx, dnsUnit)
@@ -106,7 +106,7 @@ func (h host) installDNS(ctx context.Context, log *undoLog) (changed bool, err e
 	if needsWrite {
 		if was.active {
 			onUndo("start", dnsUnit)
-			if err := systemctl(ctx, "stop", dnsUnit); err != nil { // the old unit removes its link
+			if err := Systemctl(ctx, "stop", dnsUnit); err != nil { // the old unit removes its link
 				return false, err
 			}
 		}
@@ -126,7 +126,7 @@ func (h host) installDNS(ctx context.Context, log *undoLog) (changed bool, err e
 	if !was.enabled {
 		onUndo("disable", dnsUnit)
 	}
-	return true, systemctl(ctx, "enable", "--now", dnsUnit) // it also reloads the units
+	return true, Systemctl(ctx, "enable", "--now", dnsUnit) // it also reloads the units
 }
 
 // awaitDNS repeats the test of 'gossip dns check' until it passes. After dnsTimeout, it returns the
@@ -155,7 +155,7 @@ func (h host) awaitDNS(ctx context.Context) (lastErr error) {
 		if i := slices.IndexFunc(findings, func(f api.Finding) bool { return f.Level == api.LevelFault }); i >= 0 {
 			lastErr = fmt.Errorf("%w: %s", lastErr, findings[i].Text)
 		}
-		if !pause(limit, seedPause) {
+		if !Pause(limit, seedPause) {
 			return lastErr
 		}
 	}

@@ -11,8 +11,7 @@ import (
 	"github.com/gossip/gossip/agent/safefile"
 )
 
-// This file changes the files of a host so that a failed command can undo that. The files of a
-// release are in install/files.go.
+// This file changes the files of a host so that a failed command can undo that.
 
 // errUndo means that a failed run has left changes.
 var errUndo = errors.New("the changes could not be undone")
@@ -38,7 +37,7 @@ func (h host) write(files []file) (log undoLog, err error) {
 	agent := agentOwner(h.paths.dataDir)
 	for _, f := range files {
 		if err := log.change(f, agent, h.paths.dataDir); err != nil {
-			return nil, log.undo(withSudo(err))
+			return nil, log.undo(WithSudo(err))
 		}
 	}
 	return log, nil

@@ -133,7 +133,7 @@ func inspect(ctx context.Context, opts Options) (h host, err error) {
 		return h, err
 	}
 	if err := h.readFiles(opts); err != nil {
-		return h, withSudo(err)
+		return h, WithSudo(err)
 	}
 	if err := h.readAddresses(ctx, opts); err != nil {
 		return h, err
@@ -223,16 +223,16 @@ func (h *host) findPaths(opts Options) error {
 // readFiles reads what earlier runs have left: the settings, the founder's mark and the invitation.
 // Each may be missing.
 func (h *host) readFiles(opts Options) (err error) {
-	if h.settings, err = readOptional(h.paths.settings); err != nil {
+	if h.settings, err = ReadOptional(h.paths.settings); err != nil {
 		return err
 	}
-	if h.founderMark, err = readOptional(h.paths.founderMark); err != nil {
+	if h.founderMark, err = ReadOptional(h.paths.founderMark); err != nil {
 		return err
 	}
 	h.founderMark = strings.TrimSpace(h.founderMark)
 	h.agentHasRun = nodedir.Used(h.paths.dataDir)
 
-	text, err := readOptional(h.paths.invitation)
+	text, err := ReadOptional(h.paths.invitation)
 	if err != nil || text == "" {
 		return err
 	}
@@ -259,7 +259,8 @@ func (h *host) readFiles(opts Options) (err error) {
 	return nil
 }
 
-func readOptional(path string) (string, error) {
+// ReadOptional returns the text of a file, or "" if there is none.
+func ReadOptional(path string) (string, error) {
 	text, err := textfile.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return "", nil
@@ -324,7 +325,7 @@ func (h *host) readKeyring(inv invitation.Invitation, opts Options) error {
 	case errors.Is(err, keyfile.ErrDamaged):
 		return fmt.Errorf("%s is empty or damaged; delete it, and run the command again", h.paths.keyring)
 	case err != nil:
-		return withSudo(err)
+		return WithSudo(err)
 	case !replace:
 		h.keyring = keyringMatches
 		h.keys, err = keyfile.Read(h.paths.keyring)
@@ -333,8 +334,8 @@ func (h *host) readKeyring(inv invitation.Invitation, opts Options) error {
 	return nil
 }
 
-// withSudo adds a hint to an error about permissions, unless this process runs as root.
-func withSudo(err error) error {
+// WithSudo adds a hint to an error about permissions, unless this process runs as root.
+func WithSudo(err error) error {
 	if errors.Is(err, fs.ErrPermission) && os.Geteuid() > 0 {
 		return fmt.Errorf("%w; use sudo, or name other directories with -config-dir and -data-dir", err)
 	}

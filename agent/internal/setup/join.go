@@ -84,15 +84,15 @@ func (h host) survey(ctx context.Context, d decision, opts Options) (survey, err
 
 		// Tell the user at once why the command waits.
 		isFirstFailure := lastErr == nil
-		if isFirstFailure && inTime(limited) {
+		if isFirstFailure && InTime(limited) {
 			opts.Note(fmt.Sprintf("Waiting up to %v: %v.", opts.Timeout, err))
 		}
 
 		// An attempt that the timeout has interrupted must not hide the real failure before it.
-		if isFirstFailure || inTime(limited) {
+		if isFirstFailure || InTime(limited) {
 			lastErr = err
 		}
-		if !pause(limited, seedPause) {
+		if !Pause(limited, seedPause) {
 			return survey{}, lastErr
 		}
 	}
@@ -192,8 +192,8 @@ func (h host) seedError(failures []error) error {
 		which, strings.Join(phrase.Shorten(texts, 3), "; "))
 }
 
-// pause sleeps for d. It returns false at once if ctx ends.
-func pause(ctx context.Context, d time.Duration) bool {
+// Pause sleeps for d. It returns false at once if ctx ends.
+func Pause(ctx context.Context, d time.Duration) bool {
 	select {
 	case <-ctx.Done():
 		return false
@@ -202,9 +202,9 @@ func pause(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// inTime reports whether ctx still has time. It also reads the clock, because a connection can time
+// InTime reports whether ctx still has time. It also reads the clock, because a connection can time
 // out before its context has ended.
-func inTime(ctx context.Context) bool {
+func InTime(ctx context.Context) bool {
 	deadline, limited := ctx.Deadline()
 	return ctx.Err() == nil && (!limited || time.Now().Before(deadline))
 }

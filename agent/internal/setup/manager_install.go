@@ -145,14 +145,14 @@ func (h host) agentListens(ctx context.Context) bool {
 
 // awaitListening waits until a started agent answers. launchd only knows that a process exists.
 func (h host) awaitListening(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
+	ctx, cancel := context.WithTimeout(ctx, StepTimeout)
 	defer cancel()
 
 	for !h.agentListens(ctx) {
 		if h.agentEnded(ctx) {
 			return errEnded
 		}
-		if !pause(ctx, askPause) {
+		if !Pause(ctx, AskPause) {
 			return fmt.Errorf("it does not answer at %s", h.agent.Addr)
 		}
 	}

@@ -126,14 +126,14 @@ func (l *launchd) job(ctx context.Context) (job, error) {
 
 // await waits for a state of the job. "bootstrap" and "bootout" return before they have an effect.
 func (l *launchd) await(ctx context.Context, verb string, done func(job) bool) error {
-	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
+	ctx, cancel := context.WithTimeout(ctx, StepTimeout)
 	defer cancel()
 
 	for {
 		if j, err := l.job(ctx); err != nil || done(j) {
 			return err
 		}
-		if !pause(ctx, askPause) {
+		if !Pause(ctx, AskPause) {
 			return fmt.Errorf("launchd does not %s the job; see 'sudo launchctl print %s'", verb, launchdTarget)
 		}
 	}

@@ -145,7 +145,7 @@ func TestLaunchd(t *testing.T) {
 	}
 
 	// The manual lets an administrator change the user.
-	text, err := readOptional(l.plist)
+	text, err := ReadOptional(l.plist)
 	check(t, err)
 	edited := strings.Replace(text, "<string>daemon</string>", "<string>root</string>", 1)
 	put(t, l.plist, edited)

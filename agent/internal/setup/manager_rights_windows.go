@@ -140,7 +140,7 @@ func awaitUnused(program string) error {
 		if err == nil {
 			return f.Close()
 		}
-		if !errors.Is(err, windows.ERROR_SHARING_VIOLATION) || !pause(ctx, askPause) {
+		if !errors.Is(err, windows.ERROR_SHARING_VIOLATION) || !Pause(ctx, AskPause) {
 			return err
 		}
 	}

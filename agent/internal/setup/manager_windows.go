@@ -268,7 +268,7 @@ func (scm) stop(ctx context.Context) error {
 
 // awaitState waits until the service has one of the states, and returns it.
 func awaitState(ctx context.Context, s *mgr.Service, states ...svc.State) (svc.State, error) {
-	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
+	ctx, cancel := context.WithTimeout(ctx, StepTimeout)
 	defer cancel()
 
 	for {
@@ -276,7 +276,7 @@ func awaitState(ctx context.Context, s *mgr.Service, states ...svc.State) (svc.S
 		if err != nil || slices.Contains(states, status.State) {
 			return status.State, err
 		}
-		if !pause(ctx, askPause) {
+		if !Pause(ctx, AskPause) {
 			return status.State, fmt.Errorf("its process %d does not respond", status.ProcessId)
 		}
 	}

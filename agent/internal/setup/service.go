@@ -3,48 +3,33 @@ package setup
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"io/fs"
 	"os"
-	"path/filepath"
-	"runtime"
-	"slices"
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
-	"github.com/gossip/gossip/agent/internal/deploy/bundle"
-	"github.com/gossip/gossip/agent/internal/deploy/install"
+	"github.com/gossip/gossip/agent/internal/config"
 	"github.com/gossip/gossip/agent/internal/registry/definition"
 )
 
+// This file is the course of 'gossip service init'. It defines a service with its check.
+
 // ServiceOptions describe a service of this host. With only a name, the service stays as it is.
 type ServiceOptions struct {
-	Name             string
-	Port             uint16
-	Check            string   // the path or public URL of an HTTP check; "" checks the port
-	Smoke            []string // the paths of the smoke test
-	Compose, Program string   // at most one; see install.Spec
-	Overrides        []string
-	Units            []string
-	Worker           bool // in place of Port and Check
-	Dir              string
-	FileMode         fs.FileMode
+	Name   string
+	Port   uint16
+	Check  string   // the path or public URL of an HTTP check; "" checks the port
+	Smoke  []string // the paths of the smoke test
+	Worker bool     // in place of Port and Check
 
-	Key       *bundle.HostKey // to add
-	RemoveKey string          // an ID
+	ConfigDir string
 
-	ConfigDir, UnitDir string
+	Remove  bool
+	DryRun  bool
+	NoStart bool // only write files
+	NoWait  bool // wait for no result of the check
 
-	Remove     bool
-	Reinstall  bool // install the release even if it runs
-	Force      bool // accept a change of a running Compose project
-	MinHealthy *int // other instances that must serve during an install; nil is defaultMinHealthy
-	DryRun     bool
-	NoStart    bool // only write files
-	NoWait     bool // leave the install of a new instance to the agent
-
-	Timeout time.Duration // of an install, with the wait for other instances
+	Timeout time.Duration // of the change, with the wait for other instances
 	Token   string
 	// Note receives what the user should know meanwhile.
 	Note func(text string)
@@ -53,33 +38,19 @@ type ServiceOptions struct {
 // ServiceResult describes the host after Service.
 type ServiceResult struct {
 	// Files has the new text of each file that differs; "" for a removed one.
-	Files   map[string]string
-	Deploys bool // the service has the handler
-	Worker  bool
-	Renames bool   // the Compose project gets another name, which Files does not show
-	Release string // of the cluster; "" if it has none, or if that is unknown
-	// ReleaseFiles is bundle.ID.Files of Release.
-	ReleaseFiles string
-	Keys         []string // the IDs of the host keys
-	KeysChanged  bool
-	// Installs means that the command has installed Release, or would.
-	Installs bool
+	Files  map[string]string
+	Worker bool
 	// Instance is nil if no ready agent runs the service.
 	Instance *api.LocalService
 }
 
-// ID returns the release with its files.
-func (r ServiceResult) ID() bundle.ID { return bundle.ID{Tag: r.Release, Files: r.ReleaseFiles} }
+// Service sets up a service with its check, or removes it. releases adds its installer, and may be
+// nil. After an error, the files are as they were, except for the keys of releases.
+func Service(ctx context.Context, o ServiceOptions, releases Releases) (ServiceResult, error) {
+	if releases == nil {
+		releases = new(noReleases)
+	}
 
-func (r *ServiceResult) setRelease(value string) {
-	id := bundle.IDOf([]byte(value))
-	r.Release = id.Tag
-	r.ReleaseFiles = id.Files
-}
-
-// Service sets up a service with its check and its handler, or removes it. After an error, the files
-// are as they were, except for keys.
-func Service(ctx context.Context, o ServiceOptions) (ServiceResult, error) {
 	// A dry run also works without root or systemd, and then looks only at the files.
 	limitedDryRun := o.DryRun && (!hasSystemd() || os.Geteuid() != 0)
 	opts := Options{
@@ -89,9 +60,10 @@ func Service(ctx context.Context, o ServiceOptions) (ServiceResult, error) {
 		Token:     o.Token,
 		Note:      o.Note,
 	}
-	optionsErr := o.complete()
+	optionsErr := o.check()
+	installs, releasesErr := releases.Complete()
 	locateErr := opts.locate()
-	if err := cmp.Or(optionsErr, locateErr); err != nil {
+	if err := cmp.Or(optionsErr, releasesErr, locateErr); err != nil {
 		return ServiceResult{}, unchanged(err)
 	}
 	o.ConfigDir = opts.ConfigDir
@@ -103,20 +75,25 @@ func Service(ctx context.Context, o ServiceOptions) (ServiceResult, error) {
 	}
 	defer unlock()
 
-	s := &serviceRun{ServiceOptions: o}
+	s := &ServiceRun{ServiceOptions: o, Describes: o.definesService() || installs, releases: releases}
 	defer s.disconnect()
 	if err := s.prepare(ctx, opts); err != nil {
 		return ServiceResult{}, unchanged(err)
 	}
+
+	result := ServiceResult{Files: map[string]string{}, Worker: s.Plan.IsWorker()}
+	if s.ChangesSettings() {
+		result.Files[s.settingsPath()] = s.Plan.Settings
+	}
 	if o.DryRun {
-		return s.result, nil
+		return result, nil
 	}
 
-	if err := s.carryOut(ctx); err != nil {
-		return s.result, err
+	if result.Instance, err = s.carryOut(ctx); err != nil {
+		return result, err
 	}
-	s.awaitKeys(ctx)
-	return s.result, nil
+	releases.Confirm(ctx)
+	return result, nil
 }
 
 // CheckServiceName returns an error unless Service accepts a name.
@@ -129,8 +106,7 @@ func CheckServiceName(name string) error {
 	return err
 }
 
-// complete checks the options, and makes their paths absolute.
-func (o *ServiceOptions) complete() (err error) {
+func (o ServiceOptions) check() error {
 	if err := CheckServiceName(o.Name); err != nil {
 		return err
 	}
@@ -140,109 +116,43 @@ func (o *ServiceOptions) complete() (err error) {
 	if err := definition.CheckSmokePaths(o.Smoke); err != nil {
 		return fmt.Errorf("-smoke: %w", err)
 	}
-	if o.installsReleases() && runtime.GOOS != "linux" {
-		return errors.New("-dir, -compose and -run need systemd; " +
-			"on this system, write an entry handler for " + api.DeployKey(o.Name))
-	}
-
-	o.UnitDir = cmp.Or(o.UnitDir, packageUnitDir)
-	if o.Units, err = install.ServiceUnits(o.Units); err != nil {
-		return err
-	}
-
-	paths := []*string{&o.Compose, &o.Program, &o.Dir, &o.UnitDir}
-	o.Overrides = slices.Clone(o.Overrides)
-	for i := range o.Overrides {
-		paths = append(paths, &o.Overrides[i])
-	}
-	for _, path := range paths {
-		if *path == "" {
-			continue
-		}
-		if *path, err = filepath.Abs(*path); err != nil {
-			return err
-		}
-	}
 	return nil
 }
 
-// inspectService reads the files of the service.
-func inspectService(ctx context.Context, o ServiceOptions, opts Options) (h serviceHost, err error) {
-	if h.host, err = inspect(ctx, opts); err != nil {
-		return h, err
-	}
-
-	paths := o.paths()
-	texts := map[string]*string{
-		paths.settings: &h.present.settings,
-		paths.socket:   &h.present.socket,
-		paths.server:   &h.present.server,
-	}
-	for path, text := range texts {
-		if *text, err = readOptional(path); err != nil {
-			return h, withSudo(err)
-		}
-	}
-
-	if h.spec, err = readSpec(h.present.server); err != nil {
-		return h, err
-	}
-	h.resolve = composeResolver(ctx)
-	h.program, err = os.Executable()
-	return h, err
-}
-
-// serviceRun is one run of Service.
-type serviceRun struct {
+// ServiceRun is one run of Service.
+type ServiceRun struct {
 	ServiceOptions
-	host            serviceHost
-	plan            servicePlan // its spec is nil if the service gets no installer
-	keys            keyPlan
-	settings, units []file // the files that change
-	agent           localAgent
-	log             undoLog
-	result          ServiceResult
+	Describes bool              // the options say what the service is; otherwise it stays as it is
+	Config    config.Config     // of the present files
+	Origins   map[string]string // file and line of each setting
+	Present   string            // the text of the service's settings; "" if there is no file
+	Plan      ServicePlan
+	Agent     LocalAgent
+
+	host     host
+	releases Releases
+	log      undoLog
 }
 
-// prepare inspects the host, plans the keys and the files, fills in s.result, and makes all checks.
-func (s *serviceRun) prepare(ctx context.Context, opts Options) (err error) {
-	if s.host, err = inspectService(ctx, s.ServiceOptions, opts); err != nil {
+// prepare inspects the host, plans the files, and makes all checks.
+func (s *ServiceRun) prepare(ctx context.Context, opts Options) (err error) {
+	if s.host, err = inspect(ctx, opts); err != nil {
+		return err
+	}
+	s.Config = s.host.cfg
+	s.Origins = s.host.origins
+	if s.Present, err = ReadOptional(s.settingsPath()); err != nil {
+		return WithSudo(err)
+	}
+	if err := s.releases.Inspect(ctx, s); err != nil {
 		return err
 	}
 
-	present, readErr := keyStore(s.Name).Keys()
-	if s.keys, err = planKeys(present, readErr, s.ServiceOptions); err != nil {
+	if s.Plan, err = s.planService(); err != nil {
 		return err
 	}
-	if len(s.keys.keys) > 0 { // with a key, the Compose files may come with a release
-		s.host.resolve = withFiles(s.host.resolve, s.host.spec)
-	}
-	if s.plan, err = planService(s.host, s.ServiceOptions); err != nil {
+	if err := s.releases.Plan(ctx); err != nil {
 		return err
-	}
-	s.settings, s.units = s.plan.changes(s.host.present, s.paths())
-
-	s.result = ServiceResult{
-		Files:       map[string]string{},
-		Deploys:     s.plan.spec != nil,
-		Worker:      s.plan.own != nil && s.plan.own.IsWorker(),
-		Renames:     s.plan.newProject && s.host.spec.Project != "" && s.host.spec.Project != s.plan.spec.Project,
-		Keys:        s.keys.keys.IDs(),
-		KeysChanged: s.keys.adds || s.keys.removes,
-	}
-	for _, f := range slices.Concat(s.settings, s.units) {
-		s.result.Files[f.path] = string(f.data)
-	}
-
-	if err := s.checkKeys(); err != nil {
-		return err
-	}
-	if s.plan.spec != nil {
-		if err := s.checkInstaller(ctx); err != nil {
-			return err
-		}
-	} else if s.Reinstall {
-		return fmt.Errorf("%s has nothing to install on this host; add -compose or -run", s.Name)
 	}
 
 	// The remaining checks need the agent. A removal needs only the connection.
@@ -252,148 +162,63 @@ func (s *serviceRun) prepare(ctx context.Context, opts Options) (err error) {
 	if err := s.connect(ctx); err != nil || s.Remove {
 		return err
 	}
-	if err := s.checkKeyRemoval(ctx); err != nil {
-		return err
-	}
-	return s.decideInstall(ctx)
+	return s.checkWithAgent(ctx)
 }
 
-// carryOut makes the change, and waits for the first result of the check. If the change installs a
-// release on a serving instance, the agent drains that first. Hosts that do so at once take turns.
-func (s *serviceRun) carryOut(ctx context.Context) (err error) {
+// checkWithAgent refuses a change that would lose parts of a service that is already registered, or
+// take a serving instance out of traffic.
+func (s *ServiceRun) checkWithAgent(ctx context.Context) error {
+	if s.Plan.Own != nil { // this command defines the service, and not another file
+		if err := checkRegistered(s.Name, s.Agent.Instances); err != nil {
+			return err
+		}
+	}
+	installs, err := s.releases.Decide(ctx)
+	if err != nil {
+		return err
+	}
+
+	// Without an install, what runs at present must pass the new check.
+	if s.Agent.Serves() && s.ChangesSettings() && !installs {
+		if err := s.Probe(ctx); err != nil {
+			return fmt.Errorf("%s gets traffic, but would fail the new check: %w", s.Name, err)
+		}
+		s.warnOfFailingPaths(ctx)
+	}
+	return nil
+}
+
+// carryOut makes the change, and returns the instance with the first result of its check, or nil.
+func (s *ServiceRun) carryOut(ctx context.Context) (*api.LocalService, error) {
 	ctx, cancel := context.WithTimeout(ctx, s.Timeout)
 	defer cancel()
 
-	needsDrain := s.result.Installs && s.agent.serves()
-	if !needsDrain {
-		err = s.change(ctx)
-		if err == nil && !s.Remove && !s.NoWait {
-			s.result.Instance = s.agent.awaitResult(ctx, s.plan.own, s.Name)
-		}
-		return err
+	drained, err := s.releases.Change(ctx)
+	waits := drained || (!s.Remove && !s.NoWait)
+	if err != nil || !waits {
+		return nil, err
 	}
-
-	minimum := defaultMinHealthy(s.agent.all, len(s.agent.instances))
-	if s.MinHealthy != nil {
-		minimum = *s.MinHealthy
-	}
-
-	request := api.ServiceUpdateRequest{
-		Service:    s.Name,
-		MinHealthy: minimum,
-		Wait:       s.Timeout,
-		Drain:      api.DefaultRolloutDrain,
-		Timeout:    s.Timeout,
-	}
-	began := false
-	whileDrained := func(ctx context.Context) error {
-		began = true
-		return s.change(ctx)
-	}
-	onProgress := func(r api.ServiceUpdateRecord) {
-		if r.Text != "" {
-			s.Note(r.Text)
-		}
-	}
-	err = s.agent.ServiceUpdate(ctx, request, whileDrained, onProgress)
-
-	switch {
-	case err == nil:
-		s.result.Instance = s.agent.awaitResult(ctx, s.plan.own, s.Name)
-		return nil
-	case began: // the drain was not the problem
-		return err
-	case minimum > 1:
-		return fmt.Errorf("the install needs a drain: %w. If fewer instances can take the load, lower -min-healthy", err)
-	default:
-		return fmt.Errorf("the install needs a drain: %w. If requests may fail, add -min-healthy 0", err)
-	}
+	return s.awaitResult(ctx), nil
 }
 
-// change sets up the installer, installs the release, and gives the agent its settings. The install
-// comes before the agent gets the handler, so that a failure can be undone.
-func (s *serviceRun) change(ctx context.Context) error {
-	// An interrupt must not leave systemd or the agent with files that are gone.
-	stepsCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), s.Timeout+stepTimeout)
-	defer cancel()
+// ChangesSettings reports whether the file with the settings of the service changes.
+func (s *ServiceRun) ChangesSettings() bool { return s.Plan.Settings != s.Present }
 
-	if err := s.setUpInstaller(stepsCtx); err != nil {
-		return unchanged(s.log.undo(err))
-	}
-	if s.result.Installs {
-		if err := s.install(ctx); err != nil {
-			err = fmt.Errorf("the install of %s has failed, so the settings stay as they were: %w", s.result.ID(), err)
-			return s.log.undo(err)
-		}
-	}
-	if err := s.changeSettings(stepsCtx); err != nil {
-		return unchanged(s.log.undo(err))
-	}
-	if err := s.removeUnusedInstaller(stepsCtx); err != nil {
-		return unchanged(s.log.undo(err))
-	}
-	return nil
-}
-
-// setUpInstaller writes what an install needs: the name of the Compose project, the units, and the
-// keys.
-func (s *serviceRun) setUpInstaller(ctx context.Context) error {
-	if err := s.changeProject(); err != nil {
-		return err
-	}
-	if s.plan.spec != nil {
-		if err := s.changeUnits(ctx); err != nil {
-			return err
-		}
-	}
-
-	// prepare has checked this, but another service may have been set up meanwhile.
-	if err := s.checkOtherProjects(); err != nil {
-		return err
-	}
-
-	if s.Remove {
-		return nil // removeUnusedInstaller removes the keys
-	}
-	return s.changeKeys(ctx)
-}
-
-// removeUnusedInstaller removes the units of a service without a handler, and the keys of a removed
-// service. The keys go last, because without them the installer would accept each tag.
-func (s *serviceRun) removeUnusedInstaller(ctx context.Context) error {
-	if s.plan.spec == nil {
-		if err := s.changeUnits(ctx); err != nil {
-			return err
-		}
-	}
-	if s.Remove {
-		return s.changeKeys(ctx)
-	}
-	return nil
-}
-
-// write changes some files, and logs how to undo that.
-func (s *serviceRun) write(files []file) error {
-	log, err := s.host.write(files)
-	s.log = append(s.log, log...)
-	return err
-}
-
-// changeSettings writes the settings of the service, and lets the agent reload them.
-func (s *serviceRun) changeSettings(ctx context.Context) error {
+// WriteSettings writes the settings of the service, and lets the agent reload them.
+func (s *ServiceRun) WriteSettings(ctx context.Context) error {
 	// An undo restores the files, and then reloads. That may fail because of another file.
 	s.log = append(s.log, func() error {
-		_ = s.agent.reload(ctx)
+		_ = s.Agent.reload(ctx)
 		return nil
 	})
-	if err := s.write(s.settings); err != nil || s.NoStart {
+	if err := s.Write(Changed(s.settingsPath(), s.Present, s.Plan.Settings)); err != nil || s.NoStart {
 		return err
 	}
 
-	if s.agent.Client == nil { // at a boot, the agent may have started and read the old files meanwhile
+	if s.Agent.Client == nil { // at a boot, the agent may have started and read the old files meanwhile
 		if err := s.connect(ctx); err != nil {
 			return err
 		}
 	}
-	return s.agent.reload(ctx)
+	return s.Agent.reload(ctx)
 }

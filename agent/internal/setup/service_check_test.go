@@ -2,12 +2,12 @@ package setup
 
 import (
 	"fmt"
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/gossip/gossip/agent/internal/config"
-	"github.com/gossip/gossip/agent/internal/deploy/install"
 )
 
 func TestCheckOfAPublicURL(t *testing.T) {
@@ -24,15 +24,17 @@ func TestCheckOfAPublicURL(t *testing.T) {
 		"https://shop%22/":                    "",
 		"https://${HOST}/":                    "",
 	} {
-		d, web := newServiceDirs(t), ServiceOptions{Name: "web", Port: 8080, Check: check}
-		if _, err := d.run(web); want == "" {
+		dir, web := t.TempDir(), ServiceOptions{Name: "web", Port: 8080, Check: check}
+		if _, err := defineIn(t, dir, web); want == "" {
 			if err == nil || !strings.Contains(err.Error(), "-check takes") || strings.Contains(err.Error(), "secret") {
 				t.Errorf("%q: got %v", check, err)
 			}
 			continue
 		}
-		d.expect(web, 0, "conf/service-web.hcl")
-		cfg, _, err := config.LoadOrigins(filepath.Join(d.top, "conf"))
+		if changed, err := defineIn(t, dir, web); changed != 0 || err != nil {
+			t.Fatalf("%q, repeated: got %d changes, %v", check, changed, err)
+		}
+		cfg, _, err := config.LoadOrigins(dir)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -44,7 +46,12 @@ func TestCheckOfAPublicURL(t *testing.T) {
 
 func TestCheckOfAnEarlierReleaseStays(t *testing.T) {
 	t.Parallel()
-	d := newServiceDirs(t)
-	d.put("conf/service-web.hcl", install.Head+"service {\n  name = \"web\"\n  port = 8080\n  check {\n    http     = \"/health\"\n    interval = \"2s\"\n  }\n}\n")
-	d.expect(ServiceOptions{Name: "web", Port: 8080, Check: "/health"}, 0, "conf/service-web.hcl")
+	dir := t.TempDir()
+	text := ServiceHead + "service {\n  name = \"web\"\n  port = 8080\n  check {\n    http     = \"/health\"\n    interval = \"2s\"\n  }\n}\n"
+	if err := os.WriteFile(filepath.Join(dir, "service-web.hcl"), []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if changed, err := defineIn(t, dir, ServiceOptions{Name: "web", Port: 8080, Check: "/health"}); changed != 0 || err != nil {
+		t.Errorf("got %d changes, %v", changed, err)
+	}
 }

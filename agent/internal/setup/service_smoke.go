@@ -11,14 +11,14 @@ import (
 
 // warnOfFailingPaths requests the paths of -smoke from an instance that serves. A deploy only warns
 // of a path that has failed before, so a mistyped one would never protect the service.
-func (s *serviceRun) warnOfFailingPaths(ctx context.Context) {
+func (s *ServiceRun) warnOfFailingPaths(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, definition.BriefSmokeTime)
 	defer cancel()
 
 	pages := make([]checks.Page, len(s.Smoke))
 	var requesting sync.WaitGroup
 	for i, path := range s.Smoke {
-		requesting.Go(func() { pages[i] = checks.RequestPage(ctx, s.plan.own.SmokeCheck(path, s.agent.address), nil) })
+		requesting.Go(func() { pages[i] = checks.RequestPage(ctx, s.Plan.Own.SmokeCheck(path, s.Agent.address), nil) })
 	}
 	requesting.Wait()
 

@@ -11,9 +11,10 @@ import (
 
 const (
 	askTimeout = 3 * time.Second
-	askPause   = 50 * time.Millisecond
-	// stepTimeout covers a stop of the service, which waits for handlers.
-	stepTimeout = 2 * time.Minute
+	// AskPause is the time between two questions to the agent.
+	AskPause = 50 * time.Millisecond
+	// StepTimeout covers a stop of the service, which waits for handlers.
+	StepTimeout = 2 * time.Minute
 )
 
 // start writes the files of a plan, starts the agent, and returns the number of live members when
@@ -21,7 +22,7 @@ const (
 // become ready keeps running. With NoWait, start returns 0 without waiting.
 func (h host) start(ctx context.Context, p plan, opts Options) (members int, err error) {
 	// An interrupt must not leave the service stopped.
-	stepsCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 3*stepTimeout+opts.Timeout)
+	stepsCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 3*StepTimeout+opts.Timeout)
 	defer cancel()
 
 	var log undoLog
@@ -145,7 +146,7 @@ func (h host) leave(ctx context.Context, opts Options) error {
 		_, _ = h.awaitReady(ctx, askTimeout, needPeer)
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
+	ctx, cancel := context.WithTimeout(ctx, StepTimeout)
 	defer cancel()
 	cl, err := client.Dial(ctx, h.connection())
 	if err == nil {
@@ -181,7 +182,7 @@ func (h host) awaitReady(ctx context.Context, timeout time.Duration, needPeer bo
 		switch {
 		case err == nil, errors.Is(err, client.ErrAuth):
 			return s.alive, err
-		case lastErr == nil || inTime(ctx):
+		case lastErr == nil || InTime(ctx):
 			// An error that only the timeout has caused must not hide an earlier one.
 			lastErr = err
 		}
@@ -190,7 +191,7 @@ func (h host) awaitReady(ctx context.Context, timeout time.Duration, needPeer bo
 		if !answered && h.agentEnded(ctx) {
 			return 0, errEnded
 		}
-		if !pause(ctx, askPause) {
+		if !Pause(ctx, AskPause) {
 			return 0, lastErr
 		}
 	}

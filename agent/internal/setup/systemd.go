@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -25,15 +26,15 @@ func (systemd) state(ctx context.Context) (service, error) {
 	return props.service(), err
 }
 
-func (systemd) start(ctx context.Context) error { return systemctl(ctx, "start", agentUnit) }
+func (systemd) start(ctx context.Context) error { return Systemctl(ctx, "start", agentUnit) }
 
-func (systemd) stop(ctx context.Context) error { return systemctl(ctx, "stop", agentUnit) }
+func (systemd) stop(ctx context.Context) error { return Systemctl(ctx, "stop", agentUnit) }
 
 func (systemd) enable(ctx context.Context, log *undoLog) error {
-	if err := systemctl(ctx, "enable", agentUnit); err != nil {
+	if err := Systemctl(ctx, "enable", agentUnit); err != nil {
 		return err
 	}
-	*log = append(*log, func() error { return systemctl(ctx, "disable", agentUnit) })
+	*log = append(*log, func() error { return Systemctl(ctx, "disable", agentUnit) })
 	return nil
 }
 
@@ -56,7 +57,8 @@ func hasSystemd() bool {
 	return err == nil
 }
 
-func systemctl(ctx context.Context, args ...string) error {
+// Systemctl runs systemctl. An error has its output.
+func Systemctl(ctx context.Context, args ...string) error {
 	if out, err := exec.CommandContext(ctx, "systemctl", args...).CombinedOutput(); err != nil {
 		return fmt.Errorf("systemctl %s: %w: %s", strings.Join(args, " "), err, strings.TrimSpace(string(out)))
 	}
@@ -132,6 +134,21 @@ func (p properties) checkAgent(configDir, dataDir string) error {
 		return fmt.Errorf("%s starts the agent with -%s; move that into a file in %s", agentUnit, flag[1], configDir)
 	case p["ProtectSystem"] == "strict" && !slices.ContainsFunc(writable, containsDataDir):
 		return fmt.Errorf("%s cannot write to %s; add it to ReadWritePaths of the unit", agentUnit, dataDir)
+	}
+	return nil
+}
+
+// EnableSocket does what "systemctl enable" or "systemctl disable" does, for a socket in any folder.
+func EnableSocket(dir, unit string, on bool) error {
+	link := filepath.Join(dir, "sockets.target.wants", unit)
+	if !on {
+		return remove(link)
+	}
+	if err := new(undoLog).makeDir(filepath.Dir(link), owner{}, ""); err != nil {
+		return err
+	}
+	if err := os.Symlink("../"+unit, link); !errors.Is(err, fs.ErrExist) {
+		return err
 	}
 	return nil
 }

@@ -6,26 +6,22 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"io"
 	"maps"
 	"math"
 	"os"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/cli"
 	"github.com/gossip/gossip/agent/internal/cli/output"
-	"github.com/gossip/gossip/agent/internal/deploy/bundle"
 	"github.com/gossip/gossip/agent/internal/deploy/install"
-	"github.com/gossip/gossip/agent/internal/deploy/install/protocol"
-	"github.com/gossip/gossip/agent/internal/setup"
+	"github.com/gossip/gossip/agent/internal/deploy/serviceinit"
 	"github.com/gossip/gossip/agent/service"
 )
 
 // serviceInitCommand returns the command 'gossip service init'.
-// agent/internal/setup/service_plan.go decides what it writes.
+// setup/service_plan.go decides its settings, and deploy/serviceinit/plan.go its installer.
 func serviceInitCommand() *cli.Command {
 	return &cli.Command{
 		Name:     "service init",
@@ -52,7 +48,8 @@ that, and hosts take turns. Running the command again changes nothing.
 
 To give the service tags or further checks, define it in a file, and use only -compose or -run.`,
 		Setup: func(c *cli.Env, fs *flag.FlagSet) cli.Action {
-			o := setup.ServiceOptions{Note: func(text string) { fmt.Fprintln(c.Stderr, output.OneLine(errors.New(text))) }}
+			var o serviceinit.Options
+			o.Note = func(text string) { fmt.Fprintln(c.Stderr, output.OneLine(errors.New(text))) }
 			form := cli.FormatFlag(fs)
 
 			port := fs.Uint("port", 0, "`PORT`: port of the service")
@@ -123,7 +120,7 @@ To give the service tags or further checks, define it in a file, and use only -c
 					return err
 				}
 
-				result, err := setup.Service(ctx, o)
+				result, err := serviceinit.Run(ctx, o)
 				if err != nil {
 					return cli.Failed("Error setting up the service", err)
 				}
@@ -142,7 +139,7 @@ To give the service tags or further checks, define it in a file, and use only -c
 
 // checkServiceInitOptions rejects options of 'service init' that are out of range, exclude each
 // other, or need another option.
-func checkServiceInitOptions(o setup.ServiceOptions, port uint, keyFile string, minHealthy int) error {
+func checkServiceInitOptions(o serviceinit.Options, port uint, keyFile string, minHealthy int) error {
 	hasPortOrCheck := port != 0 || o.Check != ""
 	hasUnitOrProgram := len(o.Units) > 0 || o.Program != ""
 	setsInstaller := o.Compose != "" || o.Dir != "" || hasUnitOrProgram
@@ -184,7 +181,7 @@ func folderFlags(fs *flag.FlagSet, dir *string, mode *os.FileMode) {
 	})
 }
 
-func hostKeysText(o setup.ServiceOptions, r setup.ServiceResult) string {
+func hostKeysText(o serviceinit.Options, r serviceinit.Result) string {
 	if o.Remove || (len(r.Keys) == 0 && !r.KeysChanged) {
 		return ""
 	}
@@ -193,7 +190,7 @@ func hostKeysText(o setup.ServiceOptions, r setup.ServiceResult) string {
 
 // serviceInitText describes what 'service init' has done or would do, and the next step. r.Instance
 // is nil if no agent reports the instance yet, as with -no-start.
-func serviceInitText(o setup.ServiceOptions, r setup.ServiceResult) string {
+func serviceInitText(o serviceinit.Options, r serviceinit.Result) string {
 	switch {
 	case o.DryRun:
 		return serviceDryRunText(r)
@@ -212,7 +209,7 @@ func serviceInitText(o setup.ServiceOptions, r setup.ServiceResult) string {
 }
 
 // serviceDryRunText lists the files that 'service init' would change, and the release to install.
-func serviceDryRunText(r setup.ServiceResult) string {
+func serviceDryRunText(r serviceinit.Result) string {
 	var b strings.Builder
 	for _, path := range slices.Sorted(maps.Keys(r.Files)) {
 		if text := r.Files[path]; text == "" {
@@ -229,7 +226,7 @@ func serviceDryRunText(r setup.ServiceResult) string {
 
 // instanceSetUpText describes the health of the instance after 'service init'. If the service
 // awaits its first deploy, the text ends with the command for that.
-func instanceSetUpText(o setup.ServiceOptions, r setup.ServiceResult) string {
+func instanceSetUpText(o serviceinit.Options, r serviceinit.Result) string {
 	var b strings.Builder
 	name := o.Name
 	if r.Release != "" {
@@ -255,88 +252,4 @@ func instanceSetUpText(o setup.ServiceOptions, r setup.ServiceResult) string {
 		fmt.Fprintf(&b, "When all its hosts are set up, run: gossip deploy %s RELEASE\n", o.Name)
 	}
 	return b.String()
-}
-
-func serviceInstallCommand() *cli.Command {
-	return &cli.Command{
-		Name:     "service install",
-		Args:     "[options] NAME",
-		Synopsis: "Install a release; only for the files of 'service init'",
-		Help: `This is the entry handler that 'gossip service init' sets up. To install a release, use
-'gossip deploy'; to repeat an install, 'gossip deploy NAME -restart'.
-
-Without options, it passes the release on standard input to the socket of the service. With them, it
-answers one request on that socket, as root.`,
-		Setup: func(c *cli.Env, fs *flag.FlagSet) cli.Action {
-			var spec install.Spec
-			port := fs.Uint("port", 0, "`PORT`: port of the service")
-			fs.StringVar(&spec.Compose, "compose", "", "`FILE`: Compose file of the service")
-			fs.Var((*cli.StringList)(&spec.Overrides), "override", "`FILE`: further Compose file; may be repeated")
-			fs.Var((*cli.StringList)(&spec.Units), "unit", "`NAME`: systemd unit that the program restarts; may be repeated")
-			fs.StringVar(&spec.Program, "run", "", "`PROGRAM`: program that installs a release")
-			folderFlags(fs, &spec.Dir, &spec.FileMode)
-
-			return func(ctx context.Context, args []string) error {
-				bothInstallers := spec.Compose != "" && spec.Program != ""
-				if len(args) != 1 || *port > math.MaxUint16 || bothInstallers {
-					return cli.Usagef("name one service, and at most one of -compose and -run")
-				}
-
-				spec.Service = args[0]
-				spec.Port = uint16(*port)
-				if spec.Source() == "" { // without options, this is the entry handler of the agent
-					return handleRelease(ctx, c, spec.Service)
-				}
-
-				// This is the installer, which runs as root. The name of its Compose project is not
-				// an option, but saved in a file, so read that first.
-				project, err := install.New(spec).SavedProject()
-				if err != nil {
-					return err
-				}
-				spec.Project = project
-				return install.New(spec).Serve(ctx, c.Stdin, c.Stdout)
-			}
-		},
-	}
-}
-
-// handleRelease runs as the agent's entry handler when the release of a service changes. The agent
-// gives it the release on standard input, and the circumstances of the install (the order) in the
-// environment. handleRelease passes both to the socket of the installer, which runs as root.
-func handleRelease(ctx context.Context, c *cli.Env, name string) error {
-	key := c.Getenv("GOSSIP_ENTRY_KEY")
-	if key == "" {
-		return cli.Usagef("only the agent runs this command; use 'gossip deploy'")
-	}
-
-	order := protocol.Order{
-		Purpose:   protocol.Purpose(c.Getenv(protocol.EnvPurpose)),
-		Rollout:   c.Getenv(protocol.EnvRollout),
-		Force:     c.Getenv(protocol.EnvForce) == "true",
-		AfterUndo: c.Getenv(protocol.EnvAfterUndo) == "true",
-	}
-	order.Timeout, _ = time.ParseDuration(c.Getenv(protocol.EnvTimeout)) // it is not set outside a deploy
-	deleted := c.Getenv("GOSSIP_ENTRY_DELETED") == "true"
-
-	if key != api.DeployKey(name) {
-		return nil // the prefix of the handler also matches longer keys
-	}
-	if deleted {
-		// The rollback of a service's first release has no value to return to, so it arrives as a
-		// deletion. Any other deletion is ignored.
-		if order.Purpose != protocol.ForRollback {
-			return nil
-		}
-		return protocol.Request(ctx, protocol.SocketPath(name), order, nil)
-	}
-
-	value, err := io.ReadAll(io.LimitReader(c.Stdin, bundle.MaxValue+1))
-	if err != nil {
-		return err
-	}
-	if len(value) == 0 {
-		return api.CheckRelease("") // an empty value is an invalid release, and must not count as a deletion
-	}
-	return protocol.Request(ctx, protocol.SocketPath(name), order, value)
 }

@@ -25,6 +25,7 @@ import (
 	"strings"
 
 	"github.com/gossip/gossip/agent/internal/deploy/install/protocol"
+	"github.com/gossip/gossip/agent/internal/setup"
 )
 
 // User is the user of the agent.
@@ -59,7 +60,7 @@ func SocketUnit(service string) string { return Unit(service) + ".socket" }
 func ServerUnit(service string) string { return Unit(service) + "@.service" }
 
 // Head is the first line of each file that 'gossip service init' writes.
-const Head = "# Written by 'gossip service init', which replaces all changes.\n"
+const Head = setup.ServiceHead
 
 // SocketText returns the content of SocketUnit.
 func (s Spec) SocketText() string {

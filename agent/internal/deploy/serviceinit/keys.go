@@ -1,4 +1,4 @@
-package setup
+package serviceinit
 
 import (
 	"context"
@@ -10,6 +10,7 @@ import (
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/deploy/bundle"
 	"github.com/gossip/gossip/agent/internal/deploy/install"
+	"github.com/gossip/gossip/agent/internal/setup"
 )
 
 // keyPlan is the host keys of a service after the command.
@@ -22,7 +23,7 @@ func keyStore(service string) install.Installer { return install.New(install.Spe
 
 // planKeys returns the keys that this host will have to decrypt the service's releases, after the
 // command has added or removed some. present has the keys on disk, and readErr is from reading them.
-func planKeys(present install.Keys, readErr error, o ServiceOptions) (p keyPlan, err error) {
+func planKeys(present install.Keys, readErr error, o Options) (p keyPlan, err error) {
 	damaged := errors.Is(readErr, install.ErrDamagedKey)
 	switch {
 	case errors.Is(readErr, fs.ErrPermission) && o.RemoveKey == "":
@@ -30,7 +31,7 @@ func planKeys(present install.Keys, readErr error, o ServiceOptions) (p keyPlan,
 	case damaged && (o.Key != nil || o.Remove):
 		// A new key replaces the damaged ones, and a removal deletes them.
 	case readErr != nil:
-		return p, withSudo(readErr)
+		return p, setup.WithSudo(readErr)
 	}
 	if o.Key != nil && o.Key.ID() == o.RemoveKey {
 		return p, errors.New("-key-file and -remove-key name the same key")
@@ -53,7 +54,7 @@ func planKeys(present install.Keys, readErr error, o ServiceOptions) (p keyPlan,
 
 // forOtherHost reports whether the command only writes files, with units that this host does not
 // load.
-func (o ServiceOptions) forOtherHost() bool {
+func (o *Options) forOtherHost() bool {
 	return o.NoStart && !o.DryRun && o.UnitDir != packageUnitDir
 }
 
@@ -124,8 +125,8 @@ func (s *serviceRun) checkKeyRemoval(ctx context.Context) error {
 
 // onlyKeys reports whether the command is about keys alone.
 func (s *serviceRun) onlyKeys() bool {
-	onlyKeysChange := s.result.KeysChanged && len(s.result.Files) == 0
-	onlyKeyOptions := !s.describesService() && (s.Key != nil || s.RemoveKey != "")
+	onlyKeysChange := s.result.KeysChanged && !s.changesFiles()
+	onlyKeyOptions := !s.service.Describes && (s.Key != nil || s.RemoveKey != "")
 	return onlyKeysChange || onlyKeyOptions
 }
 
@@ -139,12 +140,12 @@ func (s *serviceRun) changeKeys(ctx context.Context) error {
 	if s.plan.spec != nil {
 		in = s.installer()
 	}
-	return withSudo(in.SetKeys(ctx, s.keys.keys))
+	return setup.WithSudo(in.SetKeys(ctx, s.keys.keys))
 }
 
 // confirmsKeys reports whether h is this host, and has the keys that the command has set.
 func (s *serviceRun) confirmsKeys(h api.DeployHost) bool {
-	if h.Name != s.agent.name {
+	if h.Name != s.agent.Name {
 		return false
 	}
 	if h.Accepts == nil {
@@ -153,9 +154,9 @@ func (s *serviceRun) confirmsKeys(h api.DeployHost) bool {
 	return slices.Equal(h.Accepts.Keys, s.result.Keys)
 }
 
-// awaitKeys waits until the agent reports the changed keys, so that a deploy can follow at once.
+// Confirm waits until the agent reports the changed keys, so that a deploy can follow at once.
 // After an error or a timeout, it only warns.
-func (s *serviceRun) awaitKeys(ctx context.Context) {
+func (s *serviceRun) Confirm(ctx context.Context) {
 	if s.plan.spec == nil || !s.result.KeysChanged {
 		return
 	}
@@ -163,14 +164,14 @@ func (s *serviceRun) awaitKeys(ctx context.Context) {
 		return
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, DefaultTimeout)
+	ctx, cancel := context.WithTimeout(ctx, setup.DefaultTimeout)
 	defer cancel()
 	for {
 		status, err := s.agent.DeployStatus(ctx, s.Name)
 		if slices.ContainsFunc(status.Hosts, s.confirmsKeys) {
 			return
 		}
-		if err != nil || !pause(ctx, 2*askPause) {
+		if err != nil || !setup.Pause(ctx, 2*setup.AskPause) {
 			s.Note("Warning: the agent has not confirmed the keys; see 'gossip deploy " + s.Name + "'.")
 			return
 		}

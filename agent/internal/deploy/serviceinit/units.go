@@ -1,14 +1,11 @@
-package setup
+package serviceinit
 
 import (
 	"cmp"
 	"context"
-	"errors"
-	"io/fs"
-	"os"
-	"path/filepath"
 
 	"github.com/gossip/gossip/agent/internal/deploy/install"
+	"github.com/gossip/gossip/agent/internal/setup"
 )
 
 const packageUnitDir = "/etc/systemd/system"
@@ -18,7 +15,7 @@ func (s *serviceRun) changeUnits(ctx context.Context) error {
 	had := s.host.present.socket != ""
 	wanted := s.plan.spec != nil
 	if !had && !wanted {
-		return s.write(s.units)
+		return s.service.Write(s.units)
 	}
 
 	if s.host.spec.Source() != "" && !wanted && !s.NoStart {
@@ -29,7 +26,7 @@ func (s *serviceRun) changeUnits(ctx context.Context) error {
 	}
 
 	// If a later step fails, put the socket back into its former state.
-	s.log = append(s.log, func() error {
+	s.service.OnUndo(func() error {
 		err := s.setSocket(ctx, had)
 		if had {
 			return err
@@ -38,7 +35,7 @@ func (s *serviceRun) changeUnits(ctx context.Context) error {
 		// fault that has caused the undo.
 		return nil
 	})
-	if err := s.write(s.units); err != nil {
+	if err := s.service.Write(s.units); err != nil {
 		return err
 	}
 	return s.setSocket(ctx, wanted)
@@ -48,19 +45,19 @@ func (s *serviceRun) changeUnits(ctx context.Context) error {
 // it does not call systemd.
 func (s *serviceRun) setSocket(ctx context.Context, on bool) error {
 	socket := install.SocketUnit(s.Name)
-	if err := enable(s.UnitDir, socket, on); err != nil {
-		return withSudo(err)
+	if err := setup.EnableSocket(s.UnitDir, socket, on); err != nil {
+		return setup.WithSudo(err)
 	}
 	if s.NoStart {
 		return nil
 	}
 	if !on {
-		_ = systemctl(ctx, "stop", socket) // it fails if the unit was never loaded
-		return systemctl(ctx, "daemon-reload")
+		_ = setup.Systemctl(ctx, "stop", socket) // it fails if the unit was never loaded
+		return setup.Systemctl(ctx, "daemon-reload")
 	}
 
-	reloadErr := systemctl(ctx, "daemon-reload")
-	startErr := systemctl(ctx, "start", socket)
+	reloadErr := setup.Systemctl(ctx, "daemon-reload")
+	startErr := setup.Systemctl(ctx, "start", socket)
 	if err := cmp.Or(reloadErr, startErr); err != nil {
 		return err
 	}
@@ -69,22 +66,7 @@ func (s *serviceRun) setSocket(ctx context.Context, on bool) error {
 	if unitsReplaced {
 		// A running installer still has the old options, so stop it. The agent connects again, which
 		// starts a new one.
-		return systemctl(ctx, "stop", install.Unit(s.Name)+"@*.service")
-	}
-	return nil
-}
-
-// enable does what "systemctl enable" or "systemctl disable" does, for a socket in any folder.
-func enable(dir, unit string, on bool) error {
-	link := filepath.Join(dir, "sockets.target.wants", unit)
-	if !on {
-		return remove(link)
-	}
-	if err := new(undoLog).makeDir(filepath.Dir(link), owner{}, ""); err != nil {
-		return err
-	}
-	if err := os.Symlink("../"+unit, link); !errors.Is(err, fs.ErrExist) {
-		return err
+		return setup.Systemctl(ctx, "stop", install.Unit(s.Name)+"@*.service")
 	}
 	return nil
 }

@@ -1,4 +1,4 @@
-package setup
+package serviceinit
 
 import (
 	"context"
@@ -7,41 +7,15 @@ import (
 
 	"github.com/gossip/gossip/agent/internal/deploy/install"
 	"github.com/gossip/gossip/agent/internal/deploy/install/protocol"
+	"github.com/gossip/gossip/agent/internal/setup"
 )
 
 func (s *serviceRun) installer() install.Installer { return install.New(*s.plan.spec) }
 
-// decideInstall decides whether the command installs a release. It refuses a change that would
-// lose parts of a service that is already registered, or take a serving instance out of traffic.
-func (s *serviceRun) decideInstall(ctx context.Context) error {
-	if s.plan.own != nil { // this command defines the service, and not another file
-		if err := checkRegistered(s.Name, s.agent.instances); err != nil {
-			return err
-		}
-	}
-
-	serves := s.agent.serves()
-	if s.plan.spec != nil { // the service has an installer
-		if err := s.decideRelease(ctx, serves); err != nil {
-			return err
-		}
-	}
-
-	// Without an install, what runs at present must pass the new check.
-	if serves && len(s.settings) > 0 && !s.result.Installs {
-		if err := s.agent.probe(ctx, s.plan.own); err != nil {
-			return fmt.Errorf("%s gets traffic, but would fail the new check: %w", s.Name, err)
-		}
-		s.warnOfFailingPaths(ctx)
-	}
-	return nil
-}
-
 // decideRelease asks the agent for the release of the cluster, and sets s.result.Installs if this
 // command must install it. serves means that an instance on this host gets traffic.
 func (s *serviceRun) decideRelease(ctx context.Context, serves bool) error {
-	changed := len(s.result.Files) > 0
-	needsRelease := s.Reinstall || (serves && changed)
+	needsRelease := s.Reinstall || (serves && s.changesFiles())
 	value, err := s.agent.release(ctx, s.Name)
 	s.result.setRelease(value)
 	if err != nil && needsRelease {
@@ -62,7 +36,7 @@ func (s *serviceRun) decideRelease(ctx context.Context, serves bool) error {
 	missing := hasRelease && s.mayInstallMissing(serves) && !s.installer().Has(s.result.ID())
 
 	// With NoWait, the agent installs a new instance later. A renamed Compose project always needs an install.
-	leftToAgent := s.NoWait && len(s.agent.instances) == 0
+	leftToAgent := s.NoWait && len(s.agent.Instances) == 0
 	startsRenamedProject := s.result.Renames && hasRelease
 	s.result.Installs = s.Reinstall || startsRenamedProject || (missing && !leftToAgent)
 	if s.result.Installs {
@@ -81,7 +55,7 @@ func (s *serviceRun) mayInstallMissing(serves bool) bool {
 
 	// If no file changes and the instance is out of traffic, the agent's handler may be installing the
 	// release at this moment.
-	return len(s.result.Files) > 0 || serves
+	return s.changesFiles() || serves
 }
 
 // install installs the release of the cluster, and returns when it passes the check.
@@ -115,7 +89,7 @@ func (s *serviceRun) install(ctx context.Context) (err error) {
 	if err = s.verify(ctx); err != nil {
 		// Forget the release, or the next attempt would skip the install, and ignore a corrected
 		// file.
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), stepTimeout)
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), setup.StepTimeout)
 		defer cancel()
 		err = errors.Join(err, s.installer().Forget(ctx))
 	}

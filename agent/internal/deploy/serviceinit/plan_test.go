@@ -1,4 +1,4 @@
-package setup
+package serviceinit
 
 import (
 	"fmt"
@@ -18,13 +18,13 @@ func TestServiceFiles(t *testing.T) {
 	t.Parallel()
 	d := newServiceDirs(t)
 	all := []string{"conf/service-web.hcl", "units/gossip-install-web.socket", "units/gossip-install-web@.service", "units/sockets.target.wants/gossip-install-web.socket"}
-	web := ServiceOptions{Name: "web", Port: 8080, Check: "/health?deep=1", Program: d.program}
+	web := Options{ServiceOptions: defined{Name: "web", Port: 8080, Check: "/health?deep=1"}, Program: d.program}
 	dry := web
 	dry.DryRun = true
 	d.expect(dry, 3)
 	d.expect(web, 3, all...)
 	d.expect(web, 0, all...)
-	d.expect(ServiceOptions{Name: "web"}, 0, all...)
+	d.expect(Options{ServiceOptions: defined{Name: "web"}}, 0, all...)
 
 	cfg, _, err := config.LoadOrigins(filepath.Join(d.top, "conf"))
 	if err != nil || !cfg.AwaitEntryHandlers || cfg.Services[0].Checks[0].HTTP != web.Check || !strings.HasPrefix(cfg.EventHandlers[0], "entry:deploy/web/release=") {
@@ -34,39 +34,22 @@ func TestServiceFiles(t *testing.T) {
 		t.Errorf("the unit has %+v", spec)
 	}
 
-	d.expect(ServiceOptions{Name: "web", Port: 8080}, 3, all[0])
+	d.expect(Options{ServiceOptions: defined{Name: "web", Port: 8080}}, 3, all[0])
 	d.expect(web, 3, all...)
-	d.expect(ServiceOptions{Name: "web", Remove: true}, 3)
-	d.expect(ServiceOptions{Name: "web", Remove: true}, 0)
+	d.expect(Options{ServiceOptions: defined{Name: "web", Remove: true}}, 3)
+	d.expect(Options{ServiceOptions: defined{Name: "web", Remove: true}}, 0)
 
 	d.put("conf/web.hcl", `service { name = "web" port = 81 tags = ["eu"] }`)
-	d.expect(ServiceOptions{Name: "web", Program: d.program}, 3, slices.Insert(all, 1, "conf/web.hcl")...)
+	d.expect(Options{ServiceOptions: defined{Name: "web"}, Program: d.program}, 3, slices.Insert(all, 1, "conf/web.hcl")...)
 	if text := d.files()["conf/service-web.hcl"]; strings.Contains(text, "service {") {
 		t.Errorf("the service is defined twice:\n%s", text)
-	}
-}
-
-func TestRegisteredServiceLosesNothing(t *testing.T) {
-	t.Parallel()
-	for _, tt := range []struct {
-		s  api.LocalService
-		ok bool
-	}{
-		{api.LocalService{Instance: svc.Instance{ID: "web"}, Checks: []api.CheckResult{{}, {Node: true}}}, true},
-		{api.LocalService{Instance: svc.Instance{ID: "web"}, Checks: []api.CheckResult{{}, {}}}, false},
-		{api.LocalService{Instance: svc.Instance{ID: "web", Tags: []string{"eu"}}}, false},
-		{api.LocalService{Instance: svc.Instance{ID: "web-a"}}, false},
-	} {
-		if err := checkRegistered("web", []api.LocalService{tt.s}); (err == nil) != tt.ok {
-			t.Errorf("%+v: got %v", tt.s, err)
-		}
 	}
 }
 
 func TestWorkerFiles(t *testing.T) {
 	t.Parallel()
 	d := newServiceDirs(t)
-	for _, o := range []ServiceOptions{{Name: "jobs", Worker: true, Program: d.program, Units: []string{"jobs", "mail", "jobs.service"}}, {Name: "jobs"}} {
+	for _, o := range []Options{{ServiceOptions: defined{Name: "jobs", Worker: true}, Program: d.program, Units: []string{"jobs", "mail", "jobs.service"}}, {ServiceOptions: defined{Name: "jobs"}}} {
 		if r, err := d.run(o); err != nil || !r.Worker {
 			t.Fatalf("%+v: got %+v, %v", o, r, err)
 		}

@@ -1,4 +1,4 @@
-package setup
+package serviceinit
 
 import (
 	"context"
@@ -12,6 +12,7 @@ import (
 	"github.com/gossip/gossip/agent/client"
 	"github.com/gossip/gossip/agent/internal/deploy/install"
 	"github.com/gossip/gossip/agent/internal/deploy/install/protocol"
+	"github.com/gossip/gossip/agent/internal/setup"
 )
 
 // serveDeploy is an agent that has the release v2, and one rollout.
@@ -67,12 +68,13 @@ func TestInitEndsNoMigration(t *testing.T) {
 		}
 
 		s := serviceRun{
-			ServiceOptions: ServiceOptions{Name: "web", Port: 80, Reinstall: tt.reinstall},
-			plan:           servicePlan{spec: &install.Spec{Service: "web"}},
-			agent:          localAgent{Client: cl, name: "web-1"},
+			Options: Options{ServiceOptions: defined{Name: "web", Port: 80}, Reinstall: tt.reinstall},
+			service: new(setup.ServiceRun),
+			plan:    servicePlan{spec: &install.Spec{Service: "web"}},
+			agent:   localAgent{&setup.LocalAgent{Client: cl, Name: "web-1"}},
 		}
 		err = s.decideRelease(t.Context(), tt.serves)
-		s.disconnect()
+		_ = cl.Close()
 		if (err != nil) != tt.refused || strings.Contains(fmt.Sprint(err), "rollout abort 7") != tt.refused {
 			t.Errorf("%s: got %v", name, err)
 		}

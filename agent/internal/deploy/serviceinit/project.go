@@ -1,4 +1,4 @@
-package setup
+package serviceinit
 
 import (
 	"context"
@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/gossip/gossip/agent/internal/deploy/install"
+	"github.com/gossip/gossip/agent/internal/setup"
 )
 
 // resolver completes a Spec with the name and the files of its Compose project, as
@@ -48,9 +49,9 @@ func (s *serviceRun) changeProject() error {
 	}
 
 	if err := install.New(after).SaveProject(); err != nil {
-		return withSudo(err)
+		return setup.WithSudo(err)
 	}
-	s.log = append(s.log, install.New(before).SaveProject)
+	s.service.OnUndo(install.New(before).SaveProject)
 	return nil
 }
 
@@ -121,7 +122,7 @@ func (s *serviceRun) checkOtherProjects() error {
 	units, _ := os.ReadDir(s.UnitDir) // it may be new
 	for _, unit := range units {
 		if match, _ := filepath.Match(install.ServerUnit("*"), unit.Name()); match {
-			text, _ := readOptional(filepath.Join(s.UnitDir, unit.Name()))
+			text, _ := setup.ReadOptional(filepath.Join(s.UnitDir, unit.Name()))
 			if spec, _ := readSpec(text); spec.Service != s.Name && spec.Compose != "" {
 				others = append(others, spec)
 			}

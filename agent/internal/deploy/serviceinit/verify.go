@@ -1,4 +1,4 @@
-package setup
+package serviceinit
 
 import (
 	"context"
@@ -10,6 +10,7 @@ import (
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/deploy/install/protocol"
+	"github.com/gossip/gossip/agent/internal/setup"
 	svc "github.com/gossip/gossip/agent/service"
 )
 
@@ -34,6 +35,12 @@ func observe(ctx context.Context, name string, settle bool) (failure error) {
 	return failure
 }
 
+// ObserveWorker runs the check of a worker once.
+func (s *serviceRun) ObserveWorker(ctx context.Context) error {
+	const settle = false
+	return observe(ctx, s.Name, settle)
+}
+
 // verify waits until an installed release passes its check. At the timeout, it returns the last
 // failure of that check.
 func (s *serviceRun) verify(ctx context.Context) error {
@@ -45,14 +52,14 @@ func (s *serviceRun) verify(ctx context.Context) error {
 	if hasUnits {
 		s.Note("watching " + strings.Join(s.plan.spec.Units, ", "))
 	}
-	if hasUnits || s.result.Worker {
+	if hasUnits || s.service.Plan.IsWorker() {
 		// The install has watched only containers for early crashes, so a unit must run for a while.
 		settle := hasUnits
 		if err := observe(ctx, s.Name, settle); err != nil {
 			return err
 		}
 	}
-	if s.result.Worker {
+	if s.service.Plan.IsWorker() {
 		return nil // a worker has no other check
 	}
 	return s.awaitPassing(ctx)
@@ -62,9 +69,9 @@ func (s *serviceRun) verify(ctx context.Context) error {
 // last failure.
 func (s *serviceRun) awaitPassing(ctx context.Context) error {
 	noted := time.Now()
-	err := s.agent.probe(ctx, s.plan.own)
+	err := s.service.Probe(ctx)
 	for err != nil {
-		if !pause(ctx, 4*askPause) {
+		if !setup.Pause(ctx, 4*setup.AskPause) {
 			break
 		}
 		if time.Since(noted) >= notePause {
@@ -73,8 +80,8 @@ func (s *serviceRun) awaitPassing(ctx context.Context) error {
 		}
 
 		// A probe that the timeout has interrupted must not hide the real failure.
-		nextErr := s.agent.probe(ctx, s.plan.own)
-		if nextErr == nil || inTime(ctx) {
+		nextErr := s.service.Probe(ctx)
+		if nextErr == nil || setup.InTime(ctx) {
 			err = nextErr
 		}
 	}

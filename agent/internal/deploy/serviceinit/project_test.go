@@ -1,4 +1,4 @@
-package setup
+package serviceinit
 
 import (
 	"cmp"
@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/gossip/gossip/agent/internal/deploy/install"
+	"github.com/gossip/gossip/agent/internal/registry/definition"
+	"github.com/gossip/gossip/agent/internal/setup"
 )
 
 func TestPlanProject(t *testing.T) {
@@ -68,15 +70,26 @@ func TestComposeWithoutCheckWarns(t *testing.T) {
 	t.Parallel()
 	h := serviceHost{resolve: func(s install.Spec) (install.Spec, error) { return s, nil }}
 	for _, tt := range []struct {
-		o     ServiceOptions
+		o     Options
 		warns bool
 	}{
-		{ServiceOptions{Name: "web", Port: 80, Compose: "/a"}, true},
-		{ServiceOptions{Name: "web", Port: 80, Compose: "/a", Check: "/health"}, false},
-		{ServiceOptions{Name: "web", Worker: true, Compose: "/a"}, false},
-		{ServiceOptions{Name: "web", Port: 80, Program: "/a"}, false},
+		{Options{ServiceOptions: defined{Name: "web", Port: 80}, Compose: "/a"}, true},
+		{Options{ServiceOptions: defined{Name: "web", Port: 80, Check: "/health"}, Compose: "/a"}, false},
+		{Options{ServiceOptions: defined{Name: "web", Worker: true}, Compose: "/a"}, false},
+		{Options{ServiceOptions: defined{Name: "web", Port: 80}, Program: "/a"}, false},
 	} {
-		p, err := planService(h, tt.o)
+		fields := map[string]any{"name": "web", "port": 80, "check": map[string]any{"tcp": "80", "interval": "2s"}}
+		if tt.o.Check != "" {
+			fields["check"] = map[string]any{"http": tt.o.Check, "interval": "2s"}
+		} else if tt.o.Worker {
+			fields = map[string]any{"name": "web", "meta": map[string]any{definition.WorkerMeta: "true"}}
+		}
+		own, err := definition.ServiceFromObject(fields, true)
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		p, err := planService(h, tt.o, setup.ServicePlan{Own: &own, Service: &own})
 		if warns := strings.Contains(strings.Join(p.warnings, ""), "add -check"); err != nil || warns != tt.warns {
 			t.Errorf("%+v: got %q, %v", tt.o, p.warnings, err)
 		}

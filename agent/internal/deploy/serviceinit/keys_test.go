@@ -1,4 +1,4 @@
-package setup
+package serviceinit
 
 import (
 	"slices"
@@ -13,20 +13,20 @@ func TestPlanKeys(t *testing.T) {
 	second, _ := bundle.NewKey("web")
 	a, b := first.Host(), second.Host()
 	for name, tt := range map[string]struct {
-		o              ServiceOptions
+		o              Options
 		unread         error
 		want           install.Keys
 		changes, fails bool
 	}{
 		"keep":           {want: install.Keys{a}},
-		"again":          {o: ServiceOptions{Key: &a}, want: install.Keys{a}},
-		"add":            {o: ServiceOptions{Key: &b}, want: install.Keys{a, b}, changes: true},
-		"replace":        {o: ServiceOptions{Key: &b, RemoveKey: a.ID()}, want: install.Keys{b}, changes: true},
-		"contradiction":  {o: ServiceOptions{Key: &a, RemoveKey: a.ID()}, fails: true},
-		"remove service": {o: ServiceOptions{Remove: true}, changes: true},
-		"other host":     {o: ServiceOptions{Remove: true, NoStart: true, UnitDir: "/image"}, want: install.Keys{a}},
+		"again":          {o: Options{Key: &a}, want: install.Keys{a}},
+		"add":            {o: Options{Key: &b}, want: install.Keys{a, b}, changes: true},
+		"replace":        {o: Options{Key: &b, RemoveKey: a.ID()}, want: install.Keys{b}, changes: true},
+		"contradiction":  {o: Options{Key: &a, RemoveKey: a.ID()}, fails: true},
+		"remove service": {o: Options{ServiceOptions: defined{Remove: true}}, changes: true},
+		"other host":     {o: Options{ServiceOptions: defined{Remove: true, NoStart: true}, UnitDir: "/image"}, want: install.Keys{a}},
 		"damaged":        {unread: install.ErrDamagedKey, fails: true},
-		"repair":         {o: ServiceOptions{Key: &a}, unread: install.ErrDamagedKey, want: install.Keys{a}, changes: true},
+		"repair":         {o: Options{Key: &a}, unread: install.ErrDamagedKey, want: install.Keys{a}, changes: true},
 	} {
 		p, err := planKeys(install.Keys{a}, tt.unread, tt.o)
 		if !slices.Equal(p.keys, tt.want) || (p.adds || p.removes) != tt.changes || (err != nil) != tt.fails {
