@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"net"
 	"runtime"
-	"slices"
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
@@ -181,88 +180,4 @@ func (f *statusFacts) readRest(ctx context.Context, cfg *statusConfig) {
 	f.rollouts = ask(ctx, cfg, func(cl *client.Client) ([]api.Rollout, error) { return readRollouts(ctx, cl) })
 	f.deployed = readDeployed(ctx, cfg, f.rollouts)
 	asking.Wait()
-}
-
-// readUncounted returns the services whose load balancers count no requests. It waits at most
-// StoresWait, which 'gossip status' also allows for comparing the stores, so it adds no delay. A
-// service without an answer by then is also returned: its requests are not known to be counted.
-func readUncounted(ctx context.Context, cfg *statusConfig, services []api.DeployStatus) []string {
-	ctx, cancel := context.WithTimeout(ctx, problems.StoresWait)
-	defer cancel()
-
-	const atOnce = 8                       // connections
-	names := make([]string, len(services)) // each goroutine sets its own element, or leaves it empty
-	asking := requestGroup{serial: cfg.shared != nil}
-	slots := make(chan struct{}, atOnce)
-	for i, s := range services {
-		if !s.Balanced {
-			continue
-		}
-		slots <- struct{}{}
-		asking.Go(func() {
-			defer func() { <-slots }()
-			a := ask(ctx, cfg, func(cl *client.Client) (api.RequestsResponse, error) {
-				return cl.Requests(ctx, api.RequestsRequest{Service: s.Service})
-			})
-			noneCounted := a.value.Uncounted != "" && len(a.value.Instances) == 0
-			if a.err != nil || noneCounted {
-				names[i] = s.Service
-			}
-		})
-	}
-
-	asking.Wait()
-	return slices.DeleteFunc(names, func(name string) bool { return name == "" })
-}
-
-// readRollouts lists all rollouts, newest first. Those that have not ended get their members and
-// values. If the latest rollout of a key was rolled back, it gets its members.
-func readRollouts(ctx context.Context, cl *client.Client) ([]api.Rollout, error) {
-	list, err := cl.RolloutList(ctx, "")
-	listed := map[string]bool{}
-	for i := 0; i < len(list) && err == nil; i++ {
-		r := list[i]
-		latestRolledBack := r.State == api.RolloutRolledBack && !listed[r.Key]
-		if !r.State.Ended() || latestRolledBack {
-			list[i], err = cl.RolloutStatus(ctx, api.RolloutStatusRequest{
-				Key:    r.Key,
-				ID:     r.ID,
-				Values: !r.State.Ended(),
-			})
-		}
-		listed[r.Key] = true
-	}
-	return list, err
-}
-
-// readDeployed returns the stable values of the keys that are protected or have rollouts, sorted.
-func readDeployed(ctx context.Context, cfg *statusConfig, rollouts answer[[]api.Rollout]) answer[[]api.Entry] {
-	if rollouts.err != nil {
-		return answer[[]api.Entry]{err: rollouts.err}
-	}
-
-	protected := ask(ctx, cfg, func(cl *client.Client) ([]string, error) {
-		return cl.KVProtected(ctx, api.KVProtectedRequest{})
-	})
-	if protected.err != nil && !errors.Is(protected.err, client.ErrUnsupported) { // version 0.3.0 cannot protect keys
-		return answer[[]api.Entry]{err: protected.err}
-	}
-	keys := protected.value
-	for _, r := range rollouts.value {
-		keys = append(keys, r.Key)
-	}
-	slices.Sort(keys)
-
-	return ask(ctx, cfg, func(cl *client.Client) (list []api.Entry, _ error) {
-		for _, key := range slices.Compact(keys) {
-			e, ok, err := cl.KVGetStable(ctx, key)
-			if err != nil {
-				return nil, err
-			}
-			e.Key = key
-			e.Deleted = !ok
-			list = append(list, e)
-		}
-		return list, nil
-	})
 }

@@ -7,13 +7,11 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/client"
 	"github.com/gossip/gossip/agent/internal/backend/problems"
 	"github.com/gossip/gossip/agent/internal/deploy/findings"
-	"github.com/gossip/gossip/agent/internal/deploy/rollout"
 	"github.com/gossip/gossip/agent/internal/system/phrase"
 	"github.com/gossip/gossip/agent/service"
 )
@@ -71,29 +69,6 @@ func (s serviceStatus) troubled() int {
 		return s.Instances
 	}
 	return s.Instances - s.States[service.StateServing]
-}
-
-type deployedValue struct {
-	Key       string    `json:"key"`
-	Value     string    `json:"value"` // see rollout.ReleaseName
-	Size      *int      `json:"size"`  // nil if the key has no value
-	Version   uint64    `json:"version,omitempty"`
-	Time      time.Time `json:"time,omitzero"`
-	Protected bool      `json:"protected,omitempty"`
-	// Promoted is the rollout of this version; nil after a plain write. Later is the latest rollout, if
-	// that is another one.
-	Promoted *api.Rollout `json:"rollout,omitempty"`
-	Later    *api.Rollout `json:"later_rollout,omitempty"`
-	// ReturnFailed has the members on which the rollback of Later has failed.
-	ReturnFailed []string `json:"return_failed,omitempty"`
-	// Differs has the hosts that are seen not to run their release.
-	Differs []string `json:"differs,omitempty"`
-	NoHosts bool     `json:"no_hosts,omitempty"`
-}
-
-type runningRollout struct {
-	api.Rollout
-	Candidate string `json:"candidate"` // see rollout.ReleaseName
 }
 
 func (f statusFacts) report() statusReport {
@@ -253,83 +228,6 @@ func (r *statusReport) addServices(f statusFacts) {
 
 func reportsFailingRequests(p problems.Problem) bool {
 	return p.Code == api.CodeRequestsFail || p.Code == api.CodeManyRequestsFail || p.Code == api.CodeInstanceRequestsFail
-}
-
-func (r *statusReport) addRollouts(f statusFacts) {
-	if !r.checkRead(partRollouts, f.rollouts.err) {
-		return
-	}
-	r.noteScope(partRollouts, f, "keys")
-
-	r.Rollouts = []runningRollout{}
-	for _, listed := range f.rollouts.value {
-		if listed.State.Ended() {
-			continue
-		}
-		running := runningRollout{Rollout: listed}
-		if listed.Values != nil {
-			running.Candidate = rollout.ReleaseName(listed.Values.Candidate)
-			running.Values = nil
-		}
-		r.Rollouts = append(r.Rollouts, running)
-	}
-}
-
-// addDeployed lists the keys that are protected or have rollouts, with the latest change first. For
-// the release of a service, it also lists the hosts that do not run that release.
-func (r *statusReport) addDeployed(f statusFacts) {
-	if !r.checkRead(partDeployed, f.deployed.err) {
-		return
-	}
-	if !errors.Is(f.deploys.err, client.ErrUnsupported) { // an earlier version has no deploys
-		r.checkRead(partDeployed, f.deploys.err)
-	}
-	r.noteScope(partDeployed, f, "keys")
-
-	r.Deployed = []deployedValue{}
-	for _, e := range f.deployed.value {
-		d := f.describeDeployed(e)
-
-		// Show a key without a value only if a rollout has tried to give it one. Hide the key of a
-		// retired service, whose release was deleted after its last deploy.
-		if !e.Deleted || (d.Later != nil && !findings.Retired(f.rollouts.value, e.Key)) {
-			r.Deployed = append(r.Deployed, d)
-		}
-	}
-
-	slices.SortStableFunc(r.Deployed, func(a, b deployedValue) int { return b.Time.Compare(a.Time) })
-}
-
-// describeDeployed combines an entry with the facts about its rollouts, and about the service whose
-// release it is.
-func (f *statusFacts) describeDeployed(e api.Entry) deployedValue {
-	d := deployedValue{
-		Key:       e.Key,
-		Value:     rollout.ReleaseName(e.Value),
-		Version:   e.Version,
-		Time:      e.Time,
-		Protected: e.Protected,
-	}
-	if !e.Deleted {
-		d.Size = new(len(e.Value))
-	}
-
-	// Promoted is the rollout that has brought the present value. Later is the newest rollout
-	// that has tried to replace it.
-	d.Promoted, d.Later = rollout.Origin(f.rollouts.value, e.Key, e.Version)
-	if d.Later != nil && d.Later.State == api.RolloutRolledBack {
-		// d.Later is a copy without members. Only the original shows where the rollback has failed.
-		later := slices.IndexFunc(f.rollouts.value, func(r api.Rollout) bool { return r.ID == d.Later.ID })
-		d.ReturnFailed = rollout.ReturnFailed(f.rollouts.value[later])
-	}
-
-	for _, s := range f.deploys.value {
-		if api.DeployKey(s.Service) == e.Key {
-			d.Differs = findings.Differing(s)
-			d.NoHosts = findings.WithoutHosts(s)
-		}
-	}
-	return d
 }
 
 // checkStores records why the comparison of the stores is missing or incomplete.
