@@ -75,6 +75,7 @@ func TestOnlyImporters(t *testing.T) {
 		{module + "/internal/cluster/core", []string{"internal/cluster"},
 			"only the cluster drives the core"},
 		{module + "/internal/simulation", []string{"agenttest"}, "simulations are for tests and measurements"},
+		{module + "/internal/backend/backendtest", nil, "only tests import it"},
 		{module + "/cmd", nil, "nothing imports a command"},
 		{module + "/agenttest", []string{"internal/simulation/harness"}, "test doubles are imported by tests alone"},
 	}

@@ -20,7 +20,7 @@ func TestLayers(t *testing.T) {
 		{"catalog", "backend registry cluster", "catalog connects the store and the view"},
 		{"entries", "backend catalog registry service", "only catalog knows the keys of services"},
 		{"entries", "storesync origin cluster config seed gossip", "the store knows peers and messages, but no seeds, names or keys"},
-		{"storesync", "backend catalog registry rollout", "storesync connects the membership and the store"},
+		{"storesync", "backend catalog registry", "storesync connects the membership and the store"},
 		{"cluster", "backend catalog registry entries kv storesync origin", "a membership knows neither entries nor services"},
 	} {
 		for name := range strings.FieldsSeq(r.from) {
