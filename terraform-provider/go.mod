@@ -10,7 +10,7 @@ require (
 	github.com/hashicorp/terraform-plugin-go v0.31.0
 	github.com/hashicorp/terraform-plugin-log v0.11.0
 	github.com/hashicorp/terraform-plugin-testing v1.16.0
-	github.com/gossip/gossip/agent v0.0.0-20270103044436-93af17215928
+	github.com/gossip/gossip/agent v0.0.0-20270103055742-574e69f4a1cd
 )
 
 require (
