@@ -34,6 +34,7 @@ func TestExpressions(t *testing.T) {
 		`"(((((" not in Name`:                "true",
 		"Name matches `((((((web))))))`":     "true",
 		nested(maxDepth):                     "true",
+
 		strings.Repeat("Port == 1 or ", 100) + "Port == 80": "true",
 
 		`Port > 1`:           "no match found",

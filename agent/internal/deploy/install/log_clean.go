@@ -16,6 +16,7 @@ var terminalControls = sync.OnceValue(func() *regexp.Regexp {
 		`\x1b[\]PX^_][^\a\x1b\x{9c}\r\n]*`,  // titles, links and other strings
 		`\x1b[ -/]*[0-~]`,                   // all other sequences, including the end of a string
 		`[^\P{Cc}\t\r\n]`,                   // control characters
+
 		`[\x{61c}\x{200e}\x{200f}\x{2028}-\x{202e}\x{2066}-\x{2069}]`, // text direction, and separators
 	}, "|"))
 })

@@ -28,26 +28,27 @@ func serverList(t *testing.T) (handlers []string, read func() []string) {
 	if err := os.WriteFile(file, []byte("backend web\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	return []string{
-			`member-join=while read -r name ip role tags; do
+	handlers = []string{
+		`member-join=while read -r name ip role tags; do
 				port=$(echo "$tags" | sed 's/.*port=\([0-9]*\).*/\1/')
 				[ "$role" != web ] || echo "server $name $ip:$port check" >> ` + file + `
 			done`,
-			`member-leave,member-failed=while read -r name rest; do sed -i.old "/^server $name /d" ` + file + `; done`,
-		}, func() []string {
-			b, err := os.ReadFile(file)
-			if err != nil && !os.IsNotExist(err) { // sed is just replacing it
-				t.Fatal(err)
-			}
-			var names []string
-			for line := range strings.Lines(string(b)) {
-				if words := strings.Fields(line); words[0] == "server" {
-					names = append(names, words[1])
-				}
-			}
-			slices.Sort(names)
-			return names
+		`member-leave,member-failed=while read -r name rest; do sed -i.old "/^server $name /d" ` + file + `; done`,
+	}
+	return handlers, func() []string {
+		b, err := os.ReadFile(file)
+		if err != nil && !os.IsNotExist(err) { // sed is just replacing it
+			t.Fatal(err)
 		}
+		var names []string
+		for line := range strings.Lines(string(b)) {
+			if words := strings.Fields(line); words[0] == "server" {
+				names = append(names, words[1])
+			}
+		}
+		slices.Sort(names)
+		return names
+	}
 }
 
 // TestServerListOfSerfScripts: 100 members are replaced, killed or restarted, many at the same time. Scripts that
