@@ -1,6 +1,7 @@
 // Package backend is the only way from a client into the agent. RPC, the HTTP APIs and the methods of
 // Agent decode a request and call a Session, which checks the caller. Rules that all protocols share
-// are here or below, and so are the operations that ask other members.
+// are here or below, and so are the operations that ask other members. Package deploy adds its own
+// operations to a Session, and checks them with its Permit.
 package backend
 
 import (

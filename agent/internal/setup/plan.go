@@ -16,7 +16,7 @@ import (
 )
 
 // This file plans how a host enters a cluster. The plan of 'gossip service init' is in
-// service_plan.go.
+// service_plan.go, and that of its installer in deploy/serviceinit.
 
 // role is what a host is for the cluster of an invitation.
 type role int

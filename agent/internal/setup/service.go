@@ -27,7 +27,7 @@ type ServiceOptions struct {
 	Remove  bool
 	DryRun  bool
 	NoStart bool // only write files
-	NoWait  bool // wait for no result of the check
+	NoWait  bool // wait for the result of the check only after a drain
 
 	Timeout time.Duration // of the change, with the wait for other instances
 	Token   string

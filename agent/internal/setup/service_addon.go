@@ -6,7 +6,8 @@ import (
 )
 
 // Releases is all that Service knows of deploys: the half of 'service init' that sets up an installer.
-// Service calls its methods in this order, and ObserveWorker at any time after Plan.
+// Service calls its methods in this order, and ObserveWorker at any time after Plan. It skips Decide
+// with NoStart or Remove, and a dry run ends before Change.
 type Releases interface {
 	// Complete checks its own options, and reports whether they name a way to install releases.
 	Complete() (installs bool, err error)

@@ -13,15 +13,15 @@ import (
 
 // defineIn runs Service without an agent and without deploys, and returns how many files it has changed.
 func defineIn(t *testing.T, dir string, o ServiceOptions) (changed int, err error) {
+	if runtime.GOOS != "linux" {
+		t.Skip("these are the files of a host with systemd")
+	}
 	o.ConfigDir, o.NoStart, o.Timeout, o.Note = dir, true, DefaultTimeout, func(string) {}
 	r, err := Service(t.Context(), o, nil)
 	return len(r.Files), err
 }
 
 func TestInitBlocksOnlyItsService(t *testing.T) {
-	if runtime.GOOS == "windows" {
-		t.Skip("Windows has no locks of folders")
-	}
 	t.Parallel()
 	dir := t.TempDir()
 	unlock, err := lockService(dir, "web")

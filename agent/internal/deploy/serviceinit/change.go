@@ -89,7 +89,7 @@ func (s *serviceRun) setUpInstaller(ctx context.Context) error {
 		}
 	}
 
-	// prepare has checked this, but another service may have been set up meanwhile.
+	// Plan has checked this, but another service may have been set up meanwhile.
 	if err := s.checkOtherProjects(); err != nil {
 		return err
 	}

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/gossip/gossip/agent/api"
-	"github.com/gossip/gossip/agent/internal/backend"
+	"github.com/gossip/gossip/agent/internal/deploy"
 	"github.com/gossip/gossip/agent/internal/deploy/rollout"
 )
 
@@ -19,7 +19,7 @@ func TestReleases(t *testing.T) {
 		f.await(1, watching(1))
 		f.kill(2)
 		_, _, body := f.http(1, http.MethodGet, "/v1/gossip/releases?key="+key, "")
-		var resp backend.Releases
+		var resp deploy.Releases
 		f.must(json.Unmarshal([]byte(body), &resp))
 		var got []string
 		for _, m := range resp.Members {
