@@ -28,29 +28,27 @@ type DeployBackend interface {
 	Releases(ctx context.Context, key string) (deploy.Releases, error)
 }
 
-var deployEndpoints = map[string]endpoint{
-	"deploys": {http.MethodGet, ofService(func(ctx context.Context, b Backend, name string) (any, error) {
-		return b.DeployStatus(ctx, api.DeployStatusRequest{Service: name})
-	})},
-
-	"rollouts":        {http.MethodGet, (*session).listRollouts},
-	"rollouts/status": {http.MethodGet, (*session).rolloutStatus},
-	"rollouts/diff":   {http.MethodGet, (*session).rolloutDiff},
-	"rollouts/start":  {http.MethodPost, (*session).startRollout},
-	"rollouts/undo":   {http.MethodPost, (*session).undoRollout},
-	"rollouts/pause":  {http.MethodPost, controlRollout(api.RolloutPause)},
-	"rollouts/resume": {http.MethodPost, controlRollout(api.RolloutResume)},
-	"rollouts/abort":  {http.MethodPost, controlRollout(api.RolloutAbort)},
-
-	"rollouts/approve":    {http.MethodPost, controlRollout(api.RolloutApprove)},
-	"rollouts/skip-watch": {http.MethodPost, controlRollout(api.RolloutSkipWatch)},
-	"rollouts/repeat":     {http.MethodPost, (*session).repeatRollout},
-	"releases":            {http.MethodGet, (*session).releases},
-}
-
 // withDeploys adds the endpoints of deploys to a table.
 func withDeploys(table map[string]endpoint) map[string]endpoint {
-	maps.Copy(table, deployEndpoints)
+	maps.Copy(table, map[string]endpoint{
+		"deploys": {http.MethodGet, ofService(func(ctx context.Context, b Backend, name string) (any, error) {
+			return b.DeployStatus(ctx, api.DeployStatusRequest{Service: name})
+		})},
+
+		"rollouts":        {http.MethodGet, (*session).listRollouts},
+		"rollouts/status": {http.MethodGet, (*session).rolloutStatus},
+		"rollouts/diff":   {http.MethodGet, (*session).rolloutDiff},
+		"rollouts/start":  {http.MethodPost, (*session).startRollout},
+		"rollouts/undo":   {http.MethodPost, (*session).undoRollout},
+		"rollouts/pause":  {http.MethodPost, controlRollout(api.RolloutPause)},
+		"rollouts/resume": {http.MethodPost, controlRollout(api.RolloutResume)},
+		"rollouts/abort":  {http.MethodPost, controlRollout(api.RolloutAbort)},
+
+		"rollouts/approve":    {http.MethodPost, controlRollout(api.RolloutApprove)},
+		"rollouts/skip-watch": {http.MethodPost, controlRollout(api.RolloutSkipWatch)},
+		"rollouts/repeat":     {http.MethodPost, (*session).repeatRollout},
+		"releases":            {http.MethodGet, (*session).releases},
+	})
 	return table
 }
 

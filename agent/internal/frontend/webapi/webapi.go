@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
@@ -81,73 +82,77 @@ const replicationWait = 3 * time.Second
 const maxRecent = 1000
 
 // endpoints by path. Keys are parameters, because clients would change a path such as a/../b.
-var endpoints = withDeploys(map[string]endpoint{
-	"view": {http.MethodGet, func(s *session, r *http.Request) (any, error) {
-		if r.URL.Query().Has("versions") {
-			s.versions.store(s.askVersions(r.Context(), nil))
-		}
-		return s.decide(s.view.Load()).view(), nil
-	}},
-	"info": {http.MethodGet, func(s *session, _ *http.Request) (any, error) { return s.backend.Stats() }},
-	"recent": {http.MethodGet, func(s *session, _ *http.Request) (any, error) {
-		return s.backend.Recent(time.Now().Add(-time.Hour), maxRecent)
-	}},
-	"why": {http.MethodGet, func(s *session, r *http.Request) (any, error) {
-		_, node := route(r)
-		return s.backend.Why(r.Context(), api.WhyRequest{
-			Node: cmp.Or(node, r.FormValue("node")),
-			All:  r.URL.Query().Has("all"),
-		})
-	}},
-	"checks": {http.MethodGet, func(s *session, r *http.Request) (any, error) {
-		return s.backend.MemberChecks(r.Context(), r.FormValue("node"))
-	}},
-	"doctor": {http.MethodPost, func(s *session, r *http.Request) (any, error) { // sends packets to all members
-		return s.backend.Doctor(r.Context(), api.DoctorRequest{Node: r.FormValue("node")})
-	}},
-	"attention": {http.MethodGet, func(s *session, r *http.Request) (any, error) {
-		return s.backend.Attention(r.Context())
-	}},
-	"balancers": {http.MethodGet, ofService(func(_ context.Context, b Backend, name string) (any, error) {
-		return b.Balancers(name)
-	})},
-	"requests": {http.MethodGet, ofService(func(ctx context.Context, b Backend, name string) (any, error) {
-		return b.Requests(ctx, api.RequestsRequest{Service: name})
-	})},
-	"entries": {http.MethodGet, func(s *session, r *http.Request) (any, error) {
-		return s.backend.KVList(r.Context(), api.KVListRequest{
-			Key:    r.FormValue("prefix"),
-			Prefix: true,
-			After:  r.FormValue("after"),
-			NoData: true,
-		})
-	}},
-	"history": {http.MethodGet, func(s *session, r *http.Request) (any, error) {
-		return s.backend.KVHistory(r.Context(), api.KVHistoryRequest{Key: r.FormValue("key")})
-	}},
-	"replication": {http.MethodGet, func(s *session, r *http.Request) (any, error) {
-		return s.backend.KVStatus(r.Context(), api.KVStatusRequest{Key: r.FormValue("key"), Wait: replicationWait})
-	}},
-	"targets": {http.MethodGet, (*session).targets},
-	"event":   {http.MethodPost, (*session).sendEvent},
+var endpoints = sync.OnceValue(func() map[string]endpoint { return withDeploys(ownEndpoints()) })
 
-	"sites":    {http.MethodGet, (*session).listSites},
-	"failover": {http.MethodGet, (*session).listFailover},
+func ownEndpoints() map[string]endpoint {
+	return map[string]endpoint{
+		"view": {http.MethodGet, func(s *session, r *http.Request) (any, error) {
+			if r.URL.Query().Has("versions") {
+				s.versions.store(s.askVersions(r.Context(), nil))
+			}
+			return s.decide(s.view.Load()).view(), nil
+		}},
+		"info": {http.MethodGet, func(s *session, _ *http.Request) (any, error) { return s.backend.Stats() }},
+		"recent": {http.MethodGet, func(s *session, _ *http.Request) (any, error) {
+			return s.backend.Recent(time.Now().Add(-time.Hour), maxRecent)
+		}},
+		"why": {http.MethodGet, func(s *session, r *http.Request) (any, error) {
+			_, node := route(r)
+			return s.backend.Why(r.Context(), api.WhyRequest{
+				Node: cmp.Or(node, r.FormValue("node")),
+				All:  r.URL.Query().Has("all"),
+			})
+		}},
+		"checks": {http.MethodGet, func(s *session, r *http.Request) (any, error) {
+			return s.backend.MemberChecks(r.Context(), r.FormValue("node"))
+		}},
+		"doctor": {http.MethodPost, func(s *session, r *http.Request) (any, error) { // sends packets to all members
+			return s.backend.Doctor(r.Context(), api.DoctorRequest{Node: r.FormValue("node")})
+		}},
+		"attention": {http.MethodGet, func(s *session, r *http.Request) (any, error) {
+			return s.backend.Attention(r.Context())
+		}},
+		"balancers": {http.MethodGet, ofService(func(_ context.Context, b Backend, name string) (any, error) {
+			return b.Balancers(name)
+		})},
+		"requests": {http.MethodGet, ofService(func(ctx context.Context, b Backend, name string) (any, error) {
+			return b.Requests(ctx, api.RequestsRequest{Service: name})
+		})},
+		"entries": {http.MethodGet, func(s *session, r *http.Request) (any, error) {
+			return s.backend.KVList(r.Context(), api.KVListRequest{
+				Key:    r.FormValue("prefix"),
+				Prefix: true,
+				After:  r.FormValue("after"),
+				NoData: true,
+			})
+		}},
+		"history": {http.MethodGet, func(s *session, r *http.Request) (any, error) {
+			return s.backend.KVHistory(r.Context(), api.KVHistoryRequest{Key: r.FormValue("key")})
+		}},
+		"replication": {http.MethodGet, func(s *session, r *http.Request) (any, error) {
+			return s.backend.KVStatus(r.Context(), api.KVStatusRequest{Key: r.FormValue("key"), Wait: replicationWait})
+		}},
+		"targets": {http.MethodGet, (*session).targets},
+		"event":   {http.MethodPost, (*session).sendEvent},
 
-	"failover/check": {http.MethodGet, (*session).checkFailover},
+		"sites":    {http.MethodGet, (*session).listSites},
+		"failover": {http.MethodGet, (*session).listFailover},
 
-	"entries/put":    {http.MethodPost, (*session).putEntry},
-	"entries/delete": {http.MethodPost, (*session).deleteEntry},
+		"failover/check": {http.MethodGet, (*session).checkFailover},
 
-	"entries/protect":   {http.MethodPost, (*session).protectEntry},
-	"entries/unprotect": {http.MethodPost, (*session).unprotectEntry},
+		"entries/put":    {http.MethodPost, (*session).putEntry},
+		"entries/delete": {http.MethodPost, (*session).deleteEntry},
 
-	// These only tell a client with a token what it may do. They also accept POST, for which the
-	// listener has stricter rules.
-	"level/read":    {http.MethodGet, done},
-	"level/write":   {http.MethodGet, done},
-	"level/operate": {http.MethodGet, done},
-})
+		"entries/protect":   {http.MethodPost, (*session).protectEntry},
+		"entries/unprotect": {http.MethodPost, (*session).unprotectEntry},
+
+		// These only tell a client with a token what it may do. They also accept POST, for which the
+		// listener has stricter rules.
+		"level/read":    {http.MethodGet, done},
+		"level/write":   {http.MethodGet, done},
+		"level/operate": {http.MethodGet, done},
+	}
+}
 
 // ofService serves a request about one service.
 func ofService(read func(ctx context.Context, b Backend, name string) (any, error)) func(*session, *http.Request) (any, error) {
@@ -162,7 +167,7 @@ func ofService(read func(ctx context.Context, b Backend, name string) (any, erro
 // Routes returns the method and path of all endpoints, such as "GET view".
 func Routes() []string {
 	routes := []string{http.MethodGet + " " + streamPath}
-	for path, e := range endpoints {
+	for path, e := range endpoints() {
 		routes = append(routes, e.method+" "+path)
 	}
 	return routes
@@ -189,7 +194,7 @@ func (s *Server) Level(r *http.Request) access.Level {
 		return access.Needs(access.Change, access.Events)
 	}
 	aboutEntries := strings.HasPrefix(path, "rollouts/") || strings.HasPrefix(path, "entries/")
-	if aboutEntries && endpoints[path].method == http.MethodPost {
+	if aboutEntries && endpoints()[path].method == http.MethodPost {
 		return access.Needs(access.Change, access.Entries)
 	}
 	if name, ok := strings.CutPrefix(path, "level/"); ok {
@@ -231,7 +236,7 @@ func fail(w http.ResponseWriter, err error) {
 // stream of all changes, and a user event whose client asks for the receipts as they arrive.
 func (s *session) serve(w http.ResponseWriter, r *http.Request) {
 	path, _ := route(r)
-	e, ok := endpoints[path]
+	e, ok := endpoints()[path]
 	// With the endpoints level/NAME, a client tests its rights. They accept POST besides GET, because
 	// the listener has stricter rules for POST.
 	postToLevel := r.Method == http.MethodPost && strings.HasPrefix(path, "level/")
