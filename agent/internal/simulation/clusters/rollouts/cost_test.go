@@ -27,7 +27,7 @@ func TestIdleClusterHasNoTrafficAndNoTimer(t *testing.T) {
 			before := f.net.Counters()
 			time.Sleep(3 * time.Minute)
 			synctest.Wait()
-			found := goroutines(`(?m)^\S+/internal/(rollout|update)[./]`)
+			found := goroutines(`(?m)^\S+/internal/(deploy|update)[./]`)
 			if len(found) != len(f.hosts) || strings.Count(strings.Join(found, ""), "kv.(*Watcher).Wait") != len(f.hosts) {
 				t.Errorf("%s: want one waiting goroutine in each agent, got:\n%s", when, strings.Join(found, "\n\n"))
 			}
