@@ -45,6 +45,19 @@ type spec struct {
 
 func (s spec) String() string { return fmt.Sprintf("%s %d", s.procedure, s.seed) }
 
+// weight returns for how many drills this one counts. Four twin drills keep a processor busy. But a
+// backlog needs a spare one, or its requests time out in the queue of the machine.
+func (s spec) weight() int {
+	if !isTwin(s.procedure) {
+		return 1
+	}
+	c, _ := parseTwinCase(s.procedure) // the drill reports the error
+	if slices.ContainsFunc(c.faults, func(f fault) bool { return f.backlog }) {
+		return 5
+	}
+	return 1
+}
+
 type options struct {
 	bin, earlier         string
 	modules, procedure   string
@@ -253,12 +266,19 @@ func (o options) each(ctx context.Context, run func(spec)) {
 	slots := make(chan struct{}, o.parallel)
 	for s := range o.specs() {
 		awaitSpareCPU(ctx, slots)
-		slots <- struct{}{}
+		weight := min(s.weight(), o.parallel)
+		for range weight {
+			slots <- struct{}{}
+		}
 		if ctx.Err() != nil {
 			break
 		}
 		running.Go(func() {
-			defer func() { <-slots }()
+			defer func() {
+				for range weight {
+					<-slots
+				}
+			}()
 			run(s)
 		})
 	}
@@ -266,7 +286,7 @@ func (o options) each(ctx context.Context, run func(spec)) {
 }
 
 // awaitSpareCPU waits until the machine is not busy, fewer than minParallel drills run, or ctx
-// ends. slots has one element for each running drill.
+// ends. slots has the weight of the running drills.
 func awaitSpareCPU(ctx context.Context, slots <-chan struct{}) {
 	for {
 		overloaded := busy() // takes a second

@@ -110,3 +110,13 @@ func TestNameServer(t *testing.T) {
 		t.Errorf("reply to a truncated query: %v", reply)
 	}
 }
+
+func TestBacklogGetsASpareProcessor(t *testing.T) {
+	for procedure, want := range map[string]int{
+		"twin:pause-all": 5, "twin:drain+pause-one": 5, "twin:pause-brief": 1, "twin:hang-one": 1, "move": 1,
+	} {
+		if got := (spec{procedure: procedure}).weight(); got != want {
+			t.Errorf("%s: got %d, want %d", procedure, got, want)
+		}
+	}
+}

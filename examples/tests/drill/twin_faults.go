@@ -38,6 +38,7 @@ type fault struct {
 	// leadIn runs before begin. The effect does not apply to it yet, and so excuses no request.
 	leadIn   func(*twin, *machine)
 	lossless bool // without a second fault, no request of a redundant row may fail
+	backlog  bool // at its end, the servers must answer all requests of its time at once
 }
 
 func (f fault) duration() time.Duration { return cmp.Or(f.lasts, faultTime) }
@@ -64,8 +65,8 @@ var shortFaults = []fault{
 
 	{name: "overload", effect: static.Slow, on: allServers, begin: burst},
 	{name: "pause-brief", effect: static.Slow, on: allServers, begin: cause(serversPaused), lasts: briefTime},
-	{name: "pause-one", effect: static.Slow, on: oneHost, begin: cause(serversPaused)},
-	{name: "pause-all", effect: static.Slow, on: allServers, begin: cause(serversPaused)},
+	{name: "pause-one", effect: static.Slow, on: oneHost, begin: cause(serversPaused), backlog: true},
+	{name: "pause-all", effect: static.Slow, on: allServers, begin: cause(serversPaused), backlog: true},
 	{name: "hang-one", effect: static.Down, on: oneHost, begin: cause(serversHung)},
 	{name: "hang-all", effect: static.Down, on: allServers, begin: cause(serversHung)},
 	{name: "crash-one", effect: static.Down, on: oneHost, begin: cause(serversDown)},
