@@ -95,6 +95,15 @@ func TestOutage(t *testing.T) {
 	p.shot("outage-services")
 }
 
+func TestHostThatDoesNotObserve(t *testing.T) {
+	web := startWeb(t, "web-1")[0]
+	web.command(t, 0, "deploy web v1"+quickly)
+	serve(t, "web", start(t, []string{"other"}, "-join="+web.host)[0])
+	p := open(t, web.url()+"ui/#/services/web")
+	p.row("web-1", "not counted v1 v1$")
+	p.row("other", "not counted not known")
+}
+
 func TestReleaseWithoutHosts(t *testing.T) {
 	web := startWeb(t, "web-1")[0]
 	other := start(t, []string{"other"}, "-default-level=operate", "-join="+web.host)[0]

@@ -211,7 +211,17 @@ func TestServiceWithoutDeploys(t *testing.T) {
 		agents[1].put(t, "agent/service/register", fmt.Sprintf(`{"ID": "w%d", "Name": "web", "Port": 80}`, n))
 	}
 	p.sees("12 of 12 instances", "The first 10 instances show their checks")
-	p.until(`document.querySelectorAll('li.instance .check, li.instance .detail').length === 10`)
+	const tenRows = `document.querySelectorAll('li.instance .check, li.instance .detail').length === 10`
+	p.until(tenRows)
+
+	// Nine of these rows belong to b. The page repeats a query after 10 s.
+	p = open(t, agents[0].url()+"ui/#/services/web")
+	p.until(tenRows)
+	queries := eval[int](p, `performance.getEntriesByType('resource')
+		.filter(r => r.name.endsWith('checks?node=b') && r.startTime < 10000).length`)
+	if queries > 1 {
+		t.Errorf("the page has asked b %d times for its checks", queries)
+	}
 }
 
 func TestSingleChecks(t *testing.T) {

@@ -110,8 +110,7 @@ export function member(name) {
       const checks = m.status === 'alive' && !m.serf && m.services.length > 0 ? readChecks(m.services, 3000) : {};
       fill(offers, [m.services.map(s => ({...s, status: s.state})), checks], ([services, {value: byService = {}, error}]) => [
         el('h2', null, 'Services and checks'),
-        services.length ? el('ul.list', null, services.map(s =>
-          instance(s, [...Object.hasOwn(byService, s.id) ? byService[s.id] : [], ...byService[''] ?? []])))
+        services.length ? el('ul.list', null, services.map(s => instance(s, checksOf(byService, s.id))))
           : el('p.empty', null, 'This member offers no service.'),
         error && el('p.hint', null, `Single checks are not shown: ${error}`)]);
     }
@@ -145,6 +144,12 @@ export function member(name) {
  * @typedef {{id: string, name: string, type: string, target: string, node: boolean, status: string, since?: string, output: string}} Check
  * @typedef {{value?: Object<string, Check[]>, error?: string}} Checks by the ID of the service; '' has those of the node
  */
+
+/**
+ * Returns the checks of an instance, and then those of its node.
+ * @type {(byService: Object<string, Check[]>, id: string) => Check[]}
+ */
+export const checksOf = (byService, id) => [...Object.hasOwn(byService, id) ? byService[id] : [], ...byService[''] ?? []];
 
 /** @type {(c: Check) => HTMLElement} */
 export const check = c => el('li.check', null, statusLabel(c.status), ' ', c.name || c.id, ' ',

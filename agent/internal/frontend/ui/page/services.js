@@ -5,7 +5,7 @@ import {compare, countBy, dnsLabel, plural, services, states, words} from './mod
 import {nodes, poller, state} from './state.js';
 import {aboutRequests, attentionReader, serviceProblems} from './attention.js';
 import {deployCard, deployedFor} from './deploys.js';
-import {check, filterField, tableHead} from './members.js';
+import {check, checksOf, filterField, tableHead} from './members.js';
 import {observer, requestsCell, runsCell, troubled} from './observed.js';
 import {releaseLabel, releaseReader} from './releases.js';
 import {serviceFailover} from './sites.js';
@@ -98,7 +98,7 @@ export function service(name) {
       host: instance.address || (member.external ? member.addr : member.addr.replace(/:\d+$/, '')),
       status, reason: [instance.reason, status === 'down' ? member.note : instance.output].filter(Boolean).join(': '),
     })).sort((a, b) => states.indexOf(a.status) - states.indexOf(b.status) || troubled(b) - troubled(a) || compare(a.member, b.member));
-    list.update(rows.map((row, n) => row.answers && n < rowsWithChecks ? {...row, ...readChecks(row)} : row));
+    list.update(rows.map((row, n) => row.answers && n < rowsWithChecks ? {...row, ...readChecks(row, rows)} : row));
     more.hidden = rows.length <= rowsWithChecks;
   }};
 
@@ -149,22 +149,24 @@ function copyable(label, text) {
   return el('div.copyable', null, el('span.hint', null, label), code, copy);
 }
 
-/** Only its member knows the single checks of an instance, so each of these rows costs a query. */
+/** Only its member knows the single checks of an instance, so each of these rows can cost a query. */
 const rowsWithChecks = 10;
 
 /**
- * Returns a function that returns the last answer of a member for the checks of an instance.
- * @returns {(row: {member: string, id: string, status: string}) => {checks: import('./members.js').Check[], unchecked?: string}}
+ * Returns a function that returns the last answer of a member for the checks of an instance. The rows
+ * of one member share a query.
+ * @typedef {{member: string, id: string, status: string}} Row
+ * @returns {(row: Row, all: Row[]) => {checks: import('./members.js').Check[], unchecked?: string}}
  */
 function checkReader() {
   const readers = new Map();
-  return ({member, id, status}) => {
-    const key = JSON.stringify([member, id]);
-    if (!readers.has(key)) readers.set(key, poller('gossip/checks?' + new URLSearchParams({node: member})));
-    const {value, error} = readers.get(key)(status, 10000);
+  return ({member, id}, all) => {
+    if (!readers.has(member)) readers.set(member, poller('gossip/checks?' + new URLSearchParams({node: member})));
+    const stamp = all.filter(row => row.member === member).map(row => [row.id, row.status]);
+    const {value, error} = readers.get(member)(stamp, 10000);
     if (!value) return {checks: [], unchecked: error && `Single checks are not shown: ${error}`};
     // The row already has the output of a check that fails.
-    const checks = [...Object.hasOwn(value, id) ? value[id] : [], ...value[''] ?? []].map(c => ({...c, output: ''}));
+    const checks = checksOf(value, id).map(c => ({...c, output: ''}));
     return {checks, unchecked: checks.length === 0 ? 'No health check' : undefined};
   };
 }
