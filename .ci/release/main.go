@@ -61,6 +61,14 @@ func build(version, out, platforms string) error {
 	return errors.Join(r.build(platforms), os.RemoveAll(r.work))
 }
 
+// checkEmpty accepts a directory without files, or one that does not exist yet.
+func checkEmpty(dir string) error {
+	if files, err := os.ReadDir(dir); err == nil && len(files) > 0 {
+		return fmt.Errorf("%s is not empty", dir)
+	}
+	return nil
+}
+
 var semver = regexp.MustCompile(`^\d+\.\d+\.\d+(-[0-9A-Za-z.-]+)?$`)
 
 // newRelease checks the arguments, reads the commit, and prepares the manual in a temporary
@@ -70,8 +78,8 @@ func newRelease(version, out string) (*release, error) {
 	if !semver.MatchString(r.version) {
 		return nil, fmt.Errorf("the version is %q; want one such as 1.2.3 in agent/buildinfo/VERSION, or in VERSION=", version)
 	}
-	if files, err := os.ReadDir(out); err == nil && len(files) > 0 {
-		return nil, fmt.Errorf("%s is not empty", out)
+	if err := checkEmpty(out); err != nil {
+		return nil, err
 	}
 
 	var err error

@@ -19,8 +19,8 @@ var siteSettings string
 // buildSite writes the manual as web pages into an empty directory. mdBook gets a temporary copy of
 // the pages, whose links to other files lead to the repository.
 func buildSite(repository, out string) (err error) {
-	if files, err := os.ReadDir(out); err == nil && len(files) > 0 {
-		return fmt.Errorf("%s is not empty", out)
+	if err := checkEmpty(out); err != nil {
+		return err
 	}
 	mdbook, err := findMdBook()
 	if err != nil {
