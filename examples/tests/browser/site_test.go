@@ -4,23 +4,25 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/chromedp/chromedp"
+
+	"github.com/gossip/gossip/examples/tests/internal/harnesstest"
 )
 
 // serveSite returns the URL of the result of "make site", below a prefix.
 func serveSite(t *testing.T) string {
 	t.Helper()
+	cache, err := os.UserCacheDir()
+	must(t, err)
+	harnesstest.Need(t, "mdbook", filepath.Join(cache, "gossip", "mdbook", "bin", "mdbook"))
 	const root = "../../.."
 	if out, err := exec.CommandContext(t.Context(), "make", "-C", root, "site").CombinedOutput(); err != nil {
-		if strings.Contains(string(out), "mdbook is missing") {
-			t.Skip("needs mdBook")
-		}
 		t.Fatalf("%v\n%s", err, out)
 	}
 	server := httptest.NewServer(http.StripPrefix("/a/prefix", http.FileServer(http.Dir(filepath.Join(root, "bin/site")))))
