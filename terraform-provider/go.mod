@@ -10,7 +10,7 @@ require (
 	github.com/hashicorp/terraform-plugin-go v0.31.0
 	github.com/hashicorp/terraform-plugin-log v0.11.0
 	github.com/hashicorp/terraform-plugin-testing v1.16.0
-	github.com/gossip/gossip/agent v0.0.0-20270103132538-bfe73451e714
+	github.com/gossip/gossip/agent v0.0.0-20270103161250-00503a40b6b8
 )
 
 require (
