@@ -302,7 +302,7 @@ func parse(all []section, args []string) (s settings, names []string, err error)
 	f.IntVar(&s.repeated, "repeat", 20, "number of restarts")
 	f.DurationVar(&s.idle, "idle", 30*time.Second, "how long to measure idle agents")
 	f.DurationVar(&s.outage, "outage", time.Minute, "minimum time without a link between two sites")
-	f.DurationVar(&s.timeout, "timeout", 10*time.Minute, "time limit of a test")
+	f.DurationVar(&s.timeout, "timeout", 20*time.Minute, "time limit of a test")
 
 	var known []string
 	var list strings.Builder
