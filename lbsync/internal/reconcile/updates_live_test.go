@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"net/netip"
 	"strings"
 	"testing"
 	"time"
@@ -24,7 +25,10 @@ var runtimeTarget = strings.Replace(haproxyTarget, "  reload {", "  runtime { so
 
 // registered returns a member with an instance of web.
 func registered(name string, web *httptest.Server, drain bool) api.Member {
-	addr := web.Listener.Addr().(*net.TCPAddr).AddrPort()
+	return registeredAt(name, web.Listener.Addr().(*net.TCPAddr).AddrPort(), drain)
+}
+
+func registeredAt(name string, addr netip.AddrPort, drain bool) api.Member {
 	return api.Member{Name: name, Addr: addr.Addr().AsSlice(), Status: "alive",
 		Registered: []service.Instance{{ID: "web", Name: "web", Port: addr.Port(), Weight: 100, Status: service.Passing, Drain: drain}}}
 }
@@ -60,6 +64,17 @@ func fetch(ctx context.Context, addr, path, cookie string) (int, string) {
 	return resp.StatusCode, string(body)
 }
 
+// awaitNoConnections waits until HAProxy has ended all sessions, which it does after their responses.
+func awaitNoConnections(t *testing.T, b *lbtest.Balancer) {
+	t.Helper()
+	lbtest.Eventually(t, func() error {
+		if stat, err := cli.New(b.Admin, 10*time.Second).Query(t.Context(), cli.ShowInfo()); err != nil || !strings.Contains(stat[0], "CurrConns: 0\n") {
+			return fmt.Errorf("HAProxy has connections: %w", err)
+		}
+		return nil
+	})
+}
+
 // misbehave answers as the path says.
 func misbehave(w http.ResponseWriter, r *http.Request) {
 	switch r.URL.Path {
@@ -88,7 +103,7 @@ func TestResponsesAreThoseOfClients(t *testing.T) {
 		t.Run(servers, func(t *testing.T) {
 			t.Parallel()
 			b := lbtest.HAProxyWith(t, func(*lbtest.Balancer) lbtest.HAProxyLines {
-				return lbtest.HAProxyLines{Defaults: "retries 1"}
+				return lbtest.HAProxyLines{Defaults: "retries 0"} // retries_live_test.go has the retries
 			})
 			web := httptest.NewServer(http.HandlerFunc(misbehave))
 			defer web.Close()
@@ -109,14 +124,9 @@ func TestResponsesAreThoseOfClients(t *testing.T) {
 						want.Errors++
 					}
 				}
-				lbtest.Eventually(t, func() error { // HAProxy ends a session after its response
-					if stat, err := cli.New(b.Admin, 10*time.Second).Query(t.Context(), cli.ShowInfo()); err != nil || !strings.Contains(stat[0], "CurrConns: 0\n") {
-						return fmt.Errorf("HAProxy has connections: %w", err)
-					}
-					return nil
-				})
+				awaitNoConnections(t, b)
 				if a := answered(t, loop, api.BalancerQuestion{Count: true}); a.Text != "" || len(a.Responses.All()) != 1 || a.Responses.All()[0] != want {
-					t.Fatalf("after %s: %+v, want %+v", paths, a, want)
+					t.Fatalf("after %s: %+v (%q), want %+v", paths, a.Responses.All(), a.Text, want)
 				}
 			}
 			request("/ /404 /500 /hints")
