@@ -123,7 +123,7 @@ lint: ## Run only the linter, which is built on first use
 	@.ci/lint
 
 .PHONY: bench
-bench: build ## Measure gossip and its peers, and write docs/internals/performance.md (55 minutes; ARGS=-h)
+bench: build ## Measure gossip and its peers, and write docs/internals/performance.md (an hour; ARGS=-h)
 	@.ci/deps bench
 	$(GOBUILD) -o bin/.bench ./agent/internal/simulation/cmd/bench
 	bin/.bench $(ARGS)
