@@ -10,7 +10,7 @@ require (
 	github.com/hashicorp/terraform-plugin-go v0.31.0
 	github.com/hashicorp/terraform-plugin-log v0.11.0
 	github.com/hashicorp/terraform-plugin-testing v1.16.0
-	github.com/gossip/gossip/agent v0.0.0-20270104014023-a27b994db283
+	github.com/gossip/gossip/agent v0.0.0-20270104060541-154cf63b53d6
 )
 
 require (
