@@ -73,6 +73,8 @@ func coredns(v values) string {
 func dnsmasq(v values) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "# /etc/dnsmasq.d/%s.conf; then: systemctl restart dnsmasq\n", v.id)
+	b.WriteString("# Set dns_cookies = \"off\" on the agents. dnsmasq passes their cookies on, and programs with c-ares\n" +
+		"# then drop its replies for other names.\n")
 	fmt.Fprintf(&b, "server=/%s/%s\n", v.name, v.join(separated("#"), "\nserver=/"+v.name+"/"))
 	if len(v.addrs) > 1 {
 		b.WriteString("# Without this, dnsmasq keeps asking an agent that is down.\nall-servers\n")
@@ -109,8 +111,14 @@ func haproxy(v values) string {
   hold timeout 30s
 `)
 
-	fmt.Fprintf(&b, "\nbackend %s\n  # HAProxy uses at most %d servers. "+
-		"allow-dup-ip allows several instances on one host.\n", v.Service, haproxySlots)
+	// A drain lasts 1 s by default, so HAProxy still has a server when that stops. A shorter timeout
+	// fails on a full link.
+	fmt.Fprintf(&b, "\nbackend %s\n", v.Service)
+	b.WriteString(`  # If a server has stopped or is silent, send the request to another one.
+  option redispatch 1
+  timeout connect 2s
+`)
+	fmt.Fprintf(&b, "  # HAProxy uses at most %d servers. allow-dup-ip allows several instances on one host.\n", haproxySlots)
 	fmt.Fprintf(&b, "  server-template %[1]s %[2]d _%[1]s._tcp.service.%[3]s resolvers %[4]s "+
 		"resolve-prefer ipv4 resolve-opts allow-dup-ip init-addr none check\n", v.Service, haproxySlots, v.name, v.id)
 	return b.String()
@@ -270,6 +278,9 @@ func unbound(v values) string {
 	if len(v.Anchor) == 0 {
 		fmt.Fprintf(&b, "  # The root zone has no such domain, and this zone is not signed.\n  domain-insecure: \"%s.\"\n",
 			v.name)
+	} else {
+		b.WriteString("  # Otherwise programs with c-ares fail for up to an hour after the outage of a service. " +
+			"Applies to all zones.\n  aggressive-nsec: no\n")
 	}
 
 	fmt.Fprintf(&b, "  # Members have private addresses, which private-address would drop.\n  private-domain: \"%s.\"\n",
