@@ -46,7 +46,7 @@ func (s *signedZone) answerDNSSECType(rep *reply, outcome zone.Outcome) bool {
 	qtype := rep.req.question.Qtype
 	isProofType := qtype == dns.TypeNSEC || qtype == dns.TypeRRSIG
 	switch {
-	case outcome == zone.NoData, outcome == zone.Dynamic:
+	case outcome == zone.NoData, outcome == zone.Down, outcome == zone.Dynamic:
 		// The name exists, and the zone stores no records of this type for it.
 	case outcome == zone.NXDomain && !s.settings.NXDomain && isProofType:
 		// Compact denial (RFC 9824) treats a missing name as one that has only NSEC and RRSIG records.
@@ -177,11 +177,17 @@ func sameSet(a, b dns.RR) bool {
 // a missing name gets NOERROR like a name without records, unless the client has set the EDNS flag
 // "Compact Answers OK" (RFC 9824 section 5.1).
 func (s *signedZone) denyExistence(rep *reply, outcome zone.Outcome) error {
-	soa, err := s.signer.Sign(s.qc.now, s.zone.Origin(), rep.authority)
-	if err != nil {
-		return err
+	// Each record so far is a set of its own: SOA, and TXT for a name that is down.
+	var signed []dns.RR
+	for _, rr := range rep.authority {
+		sigs, err := s.signer.Sign(s.qc.now, s.zone.Origin(), []dns.RR{rr})
+		if err != nil {
+			return err
+		}
+		signed = append(signed, rr)
+		signed = append(signed, sigs...)
 	}
-	rep.authority = append(rep.authority, soa...)
+	rep.authority = signed
 
 	if outcome == zone.NXDomain && s.settings.NXDomain {
 		if proof := s.proveNXDomain(rep); proof != nil {
@@ -255,7 +261,11 @@ func (s *signedZone) nsecRecord(rep *reply, outcome zone.Outcome) (*dns.NSEC, er
 	if outcome != zone.NXDomain {
 		types = s.existingTypes(rep)
 	}
-	return dnssec.CompactNSEC(rep.req.question.Name, types, s.zone.SOA().TTL)
+	ttl := s.zone.SOA().TTL
+	if outcome == zone.Down {
+		ttl = 0 // that of the SOA record in this answer: RFC 9077
+	}
+	return dnssec.CompactNSEC(rep.req.question.Name, types, ttl)
 }
 
 // existingTypes lists the types at the name in the question, without the type that was asked for.

@@ -97,7 +97,7 @@ func kindOf(o zone.Outcome) rrl.Kind {
 	switch o {
 	case zone.NXDomain:
 		return rrl.NXDomain
-	case zone.NoData:
+	case zone.NoData, zone.Down:
 		return rrl.NoData
 	case zone.Success, zone.Dynamic:
 		return rrl.Answer

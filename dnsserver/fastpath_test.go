@@ -144,7 +144,7 @@ func (b *pathPair) compare(t *testing.T, what string, packet []byte, p queryCont
 // equalSOA reports whether two negative answers are equal except for the case of the names in their
 // SOA record.
 func equalSOA(a, b *dns.Msg) bool {
-	return len(a.Ns) == 1 && len(b.Ns) == 1 && strings.EqualFold(a.String(), b.String())
+	return len(a.Ns) > 0 && len(b.Ns) > 0 && strings.EqualFold(a.String(), b.String())
 }
 
 func unpack(t *testing.T, packet []byte) *dns.Msg {

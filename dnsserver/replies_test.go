@@ -53,49 +53,51 @@ func TestReplies(t *testing.T) {
 		path      queryContext
 
 		rcode, answers int
-		aa, soa, tc    bool
+		aa             bool
+		authority      int // records: SOA, and TXT for a name that is down
+		tc             bool
 		ede            int
 		ttl            uint32 // of the first answer, or of the SOA record
 	}{
-		{"known, type present", fresh, "web.service", dns.TypeA, edns, overUDP, dns.RcodeSuccess, 2, true, false, false, none, 30},
-		{"known, type present: a node", fresh, "a.node", dns.TypeA, edns, overUDP, dns.RcodeSuccess, 1, true, false, false, none, 60},
-		{"known, type absent", fresh, "web.service", dns.TypeAAAA, edns, overUDP, dns.RcodeSuccess, 0, true, true, false, none, 2},
-		{"empty non-terminal", fresh, "dc.tag", dns.TypeA, edns, overUDP, dns.RcodeSuccess, 0, true, true, false, none, 2},
-		{"unknown", fresh, "nope.service", dns.TypeA, edns, overUDP, dns.RcodeNameError, 0, true, true, false, none, 2},
-		{"not yet joined", unready, "nope.service", dns.TypeA, edns, overUDP, dns.RcodeServerFailure, 0, false, false, false, 14, 0},
-		{"not yet joined, no EDNS", unready, "", dns.TypeSOA, plain, overUDP, dns.RcodeServerFailure, 0, false, false, false, none, 0},
-		{"no zone at all", nil, "nope.service", dns.TypeA, edns, overUDP, dns.RcodeServerFailure, 0, false, false, false, 14, 0},
-		{"collapsed, agent isolated", stale, "web.service", dns.TypeA, edns, overUDP, dns.RcodeSuccess, 2, true, false, false, 3, zone.MaxStaleTTL},
-		{"the last of a service, agent isolated", stale, "solo.service", dns.TypeSRV, edns, overUDP, dns.RcodeSuccess, 1, true, false, false, 3, zone.MaxStaleTTL},
-		{"certain member, agent isolated", stale, "a.node", dns.TypeA, edns, overUDP, dns.RcodeSuccess, 1, true, false, false, none, 60},
-		{"expired, agent still isolated", doubtful, "solo.service", dns.TypeA, edns, overUDP, dns.RcodeServerFailure, 0, false, false, false, 14, 0},
-		{"unknown, agent isolated", doubtful, "nope.service", dns.TypeA, edns, overUDP, dns.RcodeServerFailure, 0, false, false, false, 14, 0},
-		{"type absent, agent isolated", doubtful, "a.node", dns.TypeAAAA, edns, overUDP, dns.RcodeSuccess, 0, true, true, false, none, 2},
-		{"failed", failed, "solo.service", dns.TypeA, edns, overUDP, dns.RcodeSuccess, 0, true, true, false, none, 2},
-		{"failed: the node", failed, "b.node", dns.TypeA, edns, overUDP, dns.RcodeSuccess, 0, true, true, false, none, 2},
-		{"out of zone", fresh, "example.com.", dns.TypeA, edns, overUDP, dns.RcodeRefused, 0, false, false, false, 20, 0},
-		{"drained", drained, "web.service", dns.TypeA, edns, overUDP, dns.RcodeSuccess, 1, true, false, false, none, 30},
-		{"drained: the last", drained, "solo.service", dns.TypeSRV, edns, overUDP, dns.RcodeSuccess, 0, true, true, false, none, 2},
-		{"drained: the node", drained, "b.node", dns.TypeA, edns, overUDP, dns.RcodeSuccess, 1, true, false, false, none, 60},
-		{"drained: the tag", drained, "eu.dc.tag", dns.TypeA, edns, overUDP, dns.RcodeSuccess, 2, true, false, false, none, 30},
-		{"leaving", leaving, "web.service", dns.TypeA, edns, overUDP, dns.RcodeSuccess, 1, true, false, false, none, 30},
-		{"leaving: the tag", leaving, "eu.dc.tag", dns.TypeA, edns, overUDP, dns.RcodeSuccess, 1, true, false, false, none, 30},
-		{"leaving: the node", leaving, "b.node", dns.TypeA, edns, overUDP, dns.RcodeSuccess, 1, true, false, false, none, 60},
-		{"more than fits", many, "web.service", dns.TypeA, edns, overUDP, dns.RcodeSuccess, 74, true, false, true, none, 30},
-		{"more than fits, no EDNS", many, "web.service", dns.TypeA, plain, overUDP, dns.RcodeSuccess, 29, true, false, true, none, 30},
-		{"more than resolvers accept", many, "web.service", dns.TypeA, edns, overTCP, dns.RcodeSuccess, 100, true, false, false, none, 30},
-		{"more than resolvers accept, no EDNS", many, "web.service", dns.TypeA, plain, overTCP, dns.RcodeSuccess, 100, true, false, false, none, 30},
-		{"more than resolvers accept, over UDP", many, "web.service", dns.TypeA, size(4096), privateUDP, dns.RcodeSuccess, 100, true, false, false, none, 30},
-		{"more than resolvers accept, to HAProxy", many, "web.service", dns.TypeA, size(8192), privateUDP, dns.RcodeSuccess, 202, true, false, false, none, 30},
-		{"more than resolvers accept, to HAProxy over TCP", many, "web.service", dns.TypeA, size(8192), overTCP, dns.RcodeSuccess, 202, true, false, false, none, 30},
-		{"ANY", fresh, "a.node", dns.TypeANY, edns, overUDP, dns.RcodeSuccess, 1, true, false, false, none, 60},
-		{"EDNS version 1", fresh, "a.node", dns.TypeA, func(m *dns.Msg) { edns(m); m.IsEdns0().SetVersion(1) }, overUDP, dns.RcodeBadVers, 0, false, false, false, none, 0},
+		{"known, type present", fresh, "web.service", dns.TypeA, edns, overUDP, dns.RcodeSuccess, 2, true, 0, false, none, 30},
+		{"known, type present: a node", fresh, "a.node", dns.TypeA, edns, overUDP, dns.RcodeSuccess, 1, true, 0, false, none, 60},
+		{"known, type absent", fresh, "web.service", dns.TypeAAAA, edns, overUDP, dns.RcodeSuccess, 0, true, 1, false, none, 2},
+		{"empty non-terminal", fresh, "dc.tag", dns.TypeA, edns, overUDP, dns.RcodeSuccess, 0, true, 1, false, none, 2},
+		{"unknown", fresh, "nope.service", dns.TypeA, edns, overUDP, dns.RcodeNameError, 0, true, 1, false, none, 2},
+		{"not yet joined", unready, "nope.service", dns.TypeA, edns, overUDP, dns.RcodeServerFailure, 0, false, 0, false, 14, 0},
+		{"not yet joined, no EDNS", unready, "", dns.TypeSOA, plain, overUDP, dns.RcodeServerFailure, 0, false, 0, false, none, 0},
+		{"no zone at all", nil, "nope.service", dns.TypeA, edns, overUDP, dns.RcodeServerFailure, 0, false, 0, false, 14, 0},
+		{"collapsed, agent isolated", stale, "web.service", dns.TypeA, edns, overUDP, dns.RcodeSuccess, 2, true, 0, false, 3, zone.MaxStaleTTL},
+		{"the last of a service, agent isolated", stale, "solo.service", dns.TypeSRV, edns, overUDP, dns.RcodeSuccess, 1, true, 0, false, 3, zone.MaxStaleTTL},
+		{"certain member, agent isolated", stale, "a.node", dns.TypeA, edns, overUDP, dns.RcodeSuccess, 1, true, 0, false, none, 60},
+		{"expired, agent still isolated", doubtful, "solo.service", dns.TypeA, edns, overUDP, dns.RcodeServerFailure, 0, false, 0, false, 14, 0},
+		{"unknown, agent isolated", doubtful, "nope.service", dns.TypeA, edns, overUDP, dns.RcodeServerFailure, 0, false, 0, false, 14, 0},
+		{"type absent, agent isolated", doubtful, "a.node", dns.TypeAAAA, edns, overUDP, dns.RcodeSuccess, 0, true, 1, false, none, 2},
+		{"failed", failed, "solo.service", dns.TypeA, edns, overUDP, dns.RcodeSuccess, 0, true, 2, false, none, 0},
+		{"failed: the node", failed, "b.node", dns.TypeA, edns, overUDP, dns.RcodeSuccess, 0, true, 2, false, none, 0},
+		{"out of zone", fresh, "example.com.", dns.TypeA, edns, overUDP, dns.RcodeRefused, 0, false, 0, false, 20, 0},
+		{"drained", drained, "web.service", dns.TypeA, edns, overUDP, dns.RcodeSuccess, 1, true, 0, false, none, 30},
+		{"drained: the last", drained, "solo.service", dns.TypeSRV, edns, overUDP, dns.RcodeSuccess, 0, true, 2, false, none, 0},
+		{"drained: the node", drained, "b.node", dns.TypeA, edns, overUDP, dns.RcodeSuccess, 1, true, 0, false, none, 60},
+		{"drained: the tag", drained, "eu.dc.tag", dns.TypeA, edns, overUDP, dns.RcodeSuccess, 2, true, 0, false, none, 30},
+		{"leaving", leaving, "web.service", dns.TypeA, edns, overUDP, dns.RcodeSuccess, 1, true, 0, false, none, 30},
+		{"leaving: the tag", leaving, "eu.dc.tag", dns.TypeA, edns, overUDP, dns.RcodeSuccess, 1, true, 0, false, none, 30},
+		{"leaving: the node", leaving, "b.node", dns.TypeA, edns, overUDP, dns.RcodeSuccess, 1, true, 0, false, none, 60},
+		{"more than fits", many, "web.service", dns.TypeA, edns, overUDP, dns.RcodeSuccess, 74, true, 0, true, none, 30},
+		{"more than fits, no EDNS", many, "web.service", dns.TypeA, plain, overUDP, dns.RcodeSuccess, 29, true, 0, true, none, 30},
+		{"more than resolvers accept", many, "web.service", dns.TypeA, edns, overTCP, dns.RcodeSuccess, 100, true, 0, false, none, 30},
+		{"more than resolvers accept, no EDNS", many, "web.service", dns.TypeA, plain, overTCP, dns.RcodeSuccess, 100, true, 0, false, none, 30},
+		{"more than resolvers accept, over UDP", many, "web.service", dns.TypeA, size(4096), privateUDP, dns.RcodeSuccess, 100, true, 0, false, none, 30},
+		{"more than resolvers accept, to HAProxy", many, "web.service", dns.TypeA, size(8192), privateUDP, dns.RcodeSuccess, 202, true, 0, false, none, 30},
+		{"more than resolvers accept, to HAProxy over TCP", many, "web.service", dns.TypeA, size(8192), overTCP, dns.RcodeSuccess, 202, true, 0, false, none, 30},
+		{"ANY", fresh, "a.node", dns.TypeANY, edns, overUDP, dns.RcodeSuccess, 1, true, 0, false, none, 60},
+		{"EDNS version 1", fresh, "a.node", dns.TypeA, func(m *dns.Msg) { edns(m); m.IsEdns0().SetVersion(1) }, overUDP, dns.RcodeBadVers, 0, false, 0, false, none, 0},
 		{"an unknown option", fresh, "a.node", dns.TypeA, func(m *dns.Msg) {
 			edns(m)
 			m.IsEdns0().Option = []dns.EDNS0{&dns.EDNS0_LOCAL{Code: 65001, Data: []byte{1}}}
-		}, overUDP, dns.RcodeSuccess, 1, true, false, false, none, 60},
-		{"malformed: two questions", fresh, "a.node", dns.TypeA, func(m *dns.Msg) { m.Question = append(m.Question, m.Question[0]) }, overUDP, dns.RcodeFormatError, 0, false, false, false, none, 0},
-		{"any case", fresh, "A.nOdE", dns.TypeA, edns, overUDP, dns.RcodeSuccess, 1, true, false, false, none, 60},
+		}, overUDP, dns.RcodeSuccess, 1, true, 0, false, none, 60},
+		{"malformed: two questions", fresh, "a.node", dns.TypeA, func(m *dns.Msg) { m.Question = append(m.Question, m.Question[0]) }, overUDP, dns.RcodeFormatError, 0, false, 0, false, none, 0},
+		{"any case", fresh, "A.nOdE", dns.TypeA, edns, overUDP, dns.RcodeSuccess, 1, true, 0, false, none, 60},
 	}
 	for _, tt := range tests {
 		t.Run(tt.situation, func(t *testing.T) {
@@ -126,14 +128,13 @@ func TestReplies(t *testing.T) {
 					}
 				}
 				var ttl uint32
-				soa := len(got.Ns) == 1
 				switch {
 				case len(got.Answer) > 0:
 					ttl = got.Answer[0].Header().Ttl
-				case soa:
+				case len(got.Ns) > 0:
 					ttl = got.Ns[0].(*dns.SOA).Hdr.Ttl
 				}
-				if got.Rcode != tt.rcode || len(got.Answer) != tt.answers || got.Authoritative != tt.aa || soa != tt.soa || got.Truncated != tt.tc || ede != tt.ede || ttl != tt.ttl ||
+				if got.Rcode != tt.rcode || len(got.Answer) != tt.answers || got.Authoritative != tt.aa || len(got.Ns) != tt.authority || got.Truncated != tt.tc || ede != tt.ede || ttl != tt.ttl ||
 					len(got.Question) > 0 && got.Question[0].Name != qname {
 					t.Errorf("fast %t: EDE %d, TTL %d, in\n%v", fast, ede, ttl, got)
 				}

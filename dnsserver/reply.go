@@ -7,6 +7,7 @@ import (
 
 	"github.com/miekg/dns"
 
+	"github.com/gossip/gossip/dnsserver/internal/fastpath"
 	"github.com/gossip/gossip/dnsserver/internal/rrl"
 	"github.com/gossip/gossip/dnsserver/record"
 	"github.com/gossip/gossip/dnsserver/zone"
@@ -108,6 +109,19 @@ func (rep *reply) addSOA(z *zone.Zone) {
 	// compressed.
 	owner := rep.req.question.Name[len(rep.req.question.Name)-len(z.Origin()):]
 	rep.authority = []dns.RR{record.New(owner, z.SOA(), 0)}
+}
+
+// addDown adds the records of the empty answer for a name that is down. c-ares 1.31 and later ignore
+// the SOA record of an empty NOERROR, and cache it for an hour unless another record has a shorter
+// TTL. That record is TXT, because Unbound drops an NS record there. The SOA record also has the TTL
+// 0, because dnsmasq would otherwise repeat the answer from its cache, with only that record.
+func (rep *reply) addDown(z *zone.Zone) {
+	rep.addSOA(z)
+	soa := rep.authority[0].Header()
+	soa.Ttl = 0
+
+	header := dns.RR_Header{Name: soa.Name, Rrtype: dns.TypeTXT, Class: dns.ClassINET, Ttl: 0}
+	rep.authority = append(rep.authority, &dns.TXT{Hdr: header, Txt: []string{fastpath.DownText}})
 }
 
 // addAnswer adds the record set to the answer section, as far as it fits. If all wanted records fit,

@@ -247,6 +247,8 @@ func (r *responder) addResult(result zone.Result, rep *reply) {
 	case zone.NXDomain:
 		rep.rcode = dns.RcodeNameError
 		rep.addSOA(result.Zone)
+	case zone.Down:
+		rep.addDown(result.Zone)
 	case zone.Unready:
 		rep.authoritative = false
 		rep.fail(dns.RcodeServerFailure, dns.ExtendedErrorCodeNotReady, r.settings.NotReady)
@@ -311,12 +313,12 @@ var anyOrder = []zone.Type{zone.TypeSOA, zone.TypeA, zone.TypeAAAA, zone.TypeSRV
 
 func lookup(z *zone.Zone, name []byte, qtype uint16) zone.Result {
 	if qtype != dns.TypeANY {
-		return z.Lookup(name, zone.Type(qtype))
+		return z.Query(name, zone.Type(qtype))
 	}
 	var result zone.Result
 	for _, t := range anyOrder {
-		result = z.Lookup(name, t)
-		if result.Outcome != zone.NoData {
+		result = z.Query(name, t)
+		if result.Outcome != zone.NoData && result.Outcome != zone.Down {
 			break
 		}
 	}

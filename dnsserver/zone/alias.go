@@ -31,6 +31,10 @@ func (z *Zone) follow(r Result, t Type, aliases *int) Result {
 			return r // the client must ask another server
 		case Unsure:
 			result.Outcome = Unsure // unless a later target has addresses
+		case Down, NXDomain:
+			if result.Outcome != Unsure {
+				result.Outcome = Down // the target can return at any time
+			}
 		default:
 			// This target has no addresses, so try the next one.
 		}

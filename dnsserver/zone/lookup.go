@@ -14,10 +14,11 @@ const (
 	Unsure                  // not found, but the zone may be incomplete (Doubtful)
 	Unready                 // the zone is not ready
 	Dynamic                 // the server provides the records
+	Down                    // NoData, because no member of the name is in answers; only from Query
 )
 
 func (o Outcome) String() string {
-	return [...]string{"success", "nodata", "nxdomain", "refused", "unsure", "unready", "dynamic"}[o]
+	return [...]string{"success", "nodata", "nxdomain", "refused", "unsure", "unready", "dynamic", "down"}[o]
 }
 
 // Result is the result of one lookup.
@@ -35,9 +36,19 @@ type Result struct {
 // 3.1), in upper or lower case. It returns the same set until a member in it changes, and allocates
 // only at the first use of a set. Only services with several tags, and aliases, are computed for
 // each query.
-func (z *Zone) Lookup(qname []byte, t Type) Result { return z.lookup(qname, t, nil) }
+func (z *Zone) Lookup(qname []byte, t Type) Result {
+	r := z.Query(qname, t)
+	if r.Outcome == Down {
+		r.Outcome = NoData
+	}
+	return r
+}
 
-// lookup is Lookup with the number of aliases that the query has followed; nil means none.
+// Query is Lookup with the further outcome Down, for a server that answers an outage differently
+// from a missing type.
+func (z *Zone) Query(qname []byte, t Type) Result { return z.lookup(qname, t, nil) }
+
+// lookup is Query with the number of aliases that the query has followed; nil means none.
 func (z *Zone) lookup(qname []byte, t Type, aliases *int) Result {
 	var buf [maxName]byte
 	k, ok := parseKey(qname, &buf)
@@ -82,8 +93,16 @@ func (z *Zone) resultAt(in *Zone, n Name, t Type) Result {
 	if set := n.answer(t); set != nil {
 		return Result{Success, in, set}
 	}
-	if z.trust == Doubtful && n.hasNoMembers() {
-		return Result{Unsure, in, nil} // the member list may be incomplete
+	return Result{z.withoutRecords(n), in, nil}
+}
+
+// withoutRecords returns the outcome for a name that has no records of the type in the question.
+func (z *Zone) withoutRecords(n Name) Outcome {
+	switch {
+	case !n.hasNoMembers():
+		return NoData
+	case z.trust == Doubtful:
+		return Unsure // the member list may be incomplete
 	}
-	return Result{NoData, in, nil}
+	return Down
 }

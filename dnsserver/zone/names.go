@@ -92,10 +92,7 @@ func (n Name) hasNoMembers() bool {
 	case *node:
 		return from.down
 	case *group:
-		for range from.selected(from.active) {
-			return false // at least one member is selected
-		}
-		return true
+		return from.ranks.empty()
 	}
 	return false
 }

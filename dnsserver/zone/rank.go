@@ -30,6 +30,9 @@ type ranks struct {
 
 func (r *ranks) clone() ranks { return ranks{r.first, maps.Clone(r.backups)} }
 
+// empty reports whether no instance gets traffic. If any is counted, the selection has at least one.
+func (r *ranks) empty() bool { return r.first == counts{} && len(r.backups) == 0 }
+
 // add adds n to the counts by priority and rank, for each instance of a member: 1 if the member is
 // added, and -1 if it is removed. The entry may be nil.
 func (r *ranks) add(p *entry, n int32) {

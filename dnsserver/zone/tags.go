@@ -75,13 +75,10 @@ func (z *Zone) answerFromMembers(match []*entry, policy *policy, t Type) (Outcom
 	g := &group{policy: policy}
 	g.edit(nil, members.final())
 	n := Name{shapeService, g}
-	switch set := n.answer(t); {
-	case set != nil:
+	if set := n.answer(t); set != nil {
 		return Success, set
-	case z.trust == Doubtful && n.hasNoMembers():
-		return Unsure, nil // the member list may be incomplete
 	}
-	return NoData, nil
+	return z.withoutRecords(n), nil
 }
 
 // intersection returns the entries that are in all groups, ordered by member. There must be at

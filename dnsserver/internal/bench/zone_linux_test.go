@@ -22,6 +22,10 @@ const (
 func nodeName(i int) string    { return fmt.Sprintf("node-%04d", i) }
 func serviceName(i int) string { return fmt.Sprintf("svc-%02d", i) }
 
+// downService has perService instances, which are all critical. In the other servers, its name has no
+// address.
+const downService = "down"
+
 func nodeAddr(i int) netip.Addr {
 	return netip.AddrFrom4([4]byte{10, 20, byte(i / 250), byte(i%250 + 1)})
 }
@@ -46,6 +50,7 @@ func writeZone(dir string) error {
 		fmt.Fprintf(&b, "%s.service IN A %s\n", serviceName(service), nodeAddr(node))
 		fmt.Fprintf(&b, "_%s._tcp.service IN SRV 1 1 %d %s.node.gossip.\n", serviceName(service), port, nodeName(node))
 	})
+	fmt.Fprintf(&b, "%s.service IN TXT down\n", downService)
 	return os.WriteFile(filepath.Join(dir, zoneFile), []byte(b.String()), 0o644)
 }
 
@@ -60,6 +65,9 @@ func members() []zone.Change {
 	instances(func(service, node, port int) {
 		all[node].Services = append(all[node].Services, zone.Service{Name: serviceName(service), Port: uint16(port), Weight: 1, Priority: 1})
 	})
+	for i := 1; i <= perService; i++ {
+		all[i].Services = append(all[i].Services, zone.Service{Name: downService, Port: 80, Critical: true})
+	}
 	var changes []zone.Change
 	for i := 1; i <= nodes; i++ {
 		changes = append(changes, zone.Change{Name: all[i].Name, Member: &all[i]})
@@ -104,8 +112,10 @@ func mixNamed(name string) (*mix, error) {
 	case "NXDOMAIN":
 		m.rcode = 3
 		ask = func() []byte { return question(fmt.Sprintf("nx-%05d.node.gossip", random.IntN(100000)), typeA, false) }
+	case "down":
+		ask = func() []byte { return question(downService+".service.gossip", typeA, false) }
 	default:
-		return nil, fmt.Errorf("no questions %q; there are A, service, SRV and NXDOMAIN", name)
+		return nil, fmt.Errorf("no questions %q; there are A, service, SRV, NXDOMAIN and down", name)
 	}
 	for i := range m.count {
 		q := ask()

@@ -23,13 +23,14 @@ type cacheEntry struct {
 	set        *wireSet // nil: no records of this type
 	generation uint32
 	qtype      uint16
+	outcome    zone.Outcome
 	size       uint8 // length of name
 	name       [maxCachedName]byte
 }
 
 const (
 	cacheEntries  = 4096 // a power of two
-	maxCachedName = 81   // longest cached name in octets; makes an entry 96 octets
+	maxCachedName = 80   // longest cached name in octets; makes an entry 96 octets
 	maxCachedSet  = 4096 // largest cached record set in octets
 	// minQueries is how many queries there are before the cache is allocated, so that rarely used
 	// servers save the memory.
@@ -76,10 +77,7 @@ func (r *Responder) lookup(name []byte, qtype uint16, z *zone.Zone) (set *wireSe
 	entry := &cache.entries[hash%cacheEntries]
 	mayMatch := entry.generation == cache.generation && entry.qtype == qtype && int(entry.size) == len(name)
 	if mayMatch && string(entry.name[:len(name)]) == string(key) {
-		if entry.set == nil {
-			return nil, zone.NoData, true
-		}
-		return entry.set, zone.Success, true
+		return entry.set, entry.outcome, true
 	}
 
 	// The cache lacks the question. Store the result, unless the name is missing or the set is large.
@@ -91,6 +89,7 @@ func (r *Responder) lookup(name []byte, qtype uint16, z *zone.Zone) (set *wireSe
 		entry.set = set
 		entry.generation = cache.generation
 		entry.qtype = qtype
+		entry.outcome = outcome
 		entry.size = uint8(len(name))
 		copy(entry.name[:], key)
 	}
@@ -99,7 +98,7 @@ func (r *Responder) lookup(name []byte, qtype uint16, z *zone.Zone) (set *wireSe
 
 // lookupUncached is lookup without the cache.
 func lookupUncached(name []byte, qtype uint16, z *zone.Zone) (set *wireSet, outcome zone.Outcome, ok bool) {
-	found := z.Lookup(name, zone.Type(qtype))
+	found := z.Query(name, zone.Type(qtype))
 	switch found.Outcome {
 	case zone.Success:
 		if zone.Type(qtype) == zone.TypeSOA { // its wire format is the one for negative answers: see packSOA
@@ -107,7 +106,7 @@ func lookupUncached(name []byte, qtype uint16, z *zone.Zone) (set *wireSet, outc
 		}
 		set, _ = found.Answer.WireFormat(packSet).(*wireSet)
 		return set, found.Outcome, set != nil
-	case zone.NoData, zone.NXDomain:
+	case zone.NoData, zone.Down, zone.NXDomain:
 		// The SOA record of a reverse zone refers to hosts of another zone.
 		return nil, found.Outcome, found.Zone == z
 	default:

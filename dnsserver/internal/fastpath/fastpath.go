@@ -149,13 +149,17 @@ func (r *Responder) Respond(out, packet []byte, z *zone.Zone, opts Options) ([]b
 		}
 		result.Truncated = m.truncated
 	} else {
-		// A negative answer has only the SOA record.
 		if outcome == zone.NXDomain {
 			result.Rcode = rcodeNXDomain
 		}
 		soa := z.SOA().WireFormat(packSOA).(*soaRecord)
-		m.out = soa.appendTo(m.out)
-		m.authority = 1
+		if outcome == zone.Down {
+			m.out = soa.appendDownTo(m.out)
+			m.authority = 2
+		} else {
+			m.out = soa.appendTo(m.out)
+			m.authority = 1
+		}
 		if len(m.out) > m.room {
 			return nil, Result{}
 		}

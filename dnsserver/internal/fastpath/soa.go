@@ -49,3 +49,22 @@ func (d *soaRecord) appendTo(out []byte) []byte {
 	}
 	return out
 }
+
+// DownText is the text of the TXT record in the answer for a name that is down.
+const DownText = "no available instance"
+
+// appendDownTo is appendTo for a name that is down: the record has the TTL 0, and a TXT record with
+// the same owner and TTL follows. The slow path's addDown has the reason.
+func (d *soaRecord) appendDownTo(out []byte) []byte {
+	const ttl = pointerSize + 4 // its offset in a record, after owner, type and class
+
+	soa := len(out)
+	out = d.appendTo(out)
+	binary.BigEndian.PutUint32(out[soa+ttl:], 0)
+
+	txt := len(out)
+	out = appendHead(out, zone.TypeTXT, 0, 1+len(DownText))
+	copy(out[txt:], out[soa:soa+pointerSize])
+	out = append(out, byte(len(DownText)))
+	return append(out, DownText...)
+}

@@ -72,6 +72,7 @@ func testDNS(load, mixes string, args ...string) func(*bench) error {
 		"service":  "20 A records",
 		"SRV":      "20 SRV records",
 		"NXDOMAIN": "no such name",
+		"down":     "a service that is down",
 	}
 
 	return func(b *bench) error {
