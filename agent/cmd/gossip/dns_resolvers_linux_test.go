@@ -43,6 +43,7 @@ ask +short _web._tcp.service.gossip SRV
 ask +dnssec web.service.gossip A
 ask +dnssec web1.node.gossip AAAA
 ask +dnssec nope.gossip A
+ask +dnssec down.service.gossip A
 getent ahosts web2.node.gossip
 for q in "big.service.gossip A" "_big._tcp.service.gossip SRV"; do echo "$q: $(dig @127.0.0.1 +short +tries=3 +time=5 $q | grep -c '^[0-9]')"; done
 `
@@ -97,6 +98,7 @@ func TestResolvers(t *testing.T) {
 				"resolv.conf": "nameserver 127.0.0.1\n",
 				"members.json": `{"members": [` + big.String() + `
 					{"name": "web1", "addr": "10.0.0.1:7946", "tags": {"role": "web", "port": "80"}, "status": "alive"},
+					{"name": "gone", "addr": "10.0.0.3:7946", "tags": {"svc:down": "80,drain"}, "status": "alive"},
 					{"name": "web2", "addr": "10.0.0.2:7946", "tags": {"role": "web", "port": "80"}, "status": "alive"}]}`,
 			} {
 				if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
@@ -124,10 +126,13 @@ func TestResolvers(t *testing.T) {
 					t.Errorf("no %q in\n%s", want, text)
 				}
 			}
-			// These are the results with +dnssec: an answer, a missing type, and a missing name.
-			for _, question := range []string{"web.service.gossip A", "web1.node.gossip AAAA", "nope.gossip A"} {
+			// These are the results with +dnssec: an answer, a missing type, a missing name, and a service that is down.
+			for _, question := range []string{"web.service.gossip A", "web1.node.gossip AAAA", "nope.gossip A", "down.service.gossip A"} {
 				_, answer, _ := strings.Cut(text, "? +dnssec "+question+"\n")
 				flags, _, _ := strings.Cut(answer, "; QUERY:")
+				if strings.Contains(flags, "SERVFAIL") || !strings.Contains(flags, "status: ") {
+					t.Errorf("%s fails\n%s", question, text)
+				}
 				if got := strings.HasSuffix(flags, " ad") || strings.Contains(flags, " ad "); got != tt.validates {
 					t.Errorf("%s: validated is %v, want %v\n%s", question, got, tt.validates, text)
 				}

@@ -21,6 +21,7 @@ func TestHAProxySnippet(t *testing.T) {
 	edge := startAgent(ctx, t, s, harness.AgentConfig{Name: "edge"})
 	var names []string
 	agents := map[string]*harness.Agent{}
+	servers := map[string]*harness.Service{}
 	for _, host := range []string{"a", "b"} {
 		a := startAgent(ctx, t, s, harness.AgentConfig{Name: host, Args: []string{"-join=" + edge.Gossip}})
 		for i := range 4 {
@@ -29,6 +30,7 @@ func TestHAProxySnippet(t *testing.T) {
 				t.Fatal(err)
 			}
 			t.Cleanup(web.Kill)
+			servers[web.Name] = web
 			runGossip(ctx, t, s, a, "service", "register", "-name=web", "-id="+web.Name, "-port="+strconv.Itoa(harness.Port(web.Addr)))
 			names, agents[web.Name] = append(names, "hello from "+web.Name), a
 		}
@@ -58,7 +60,13 @@ func TestHAProxySnippet(t *testing.T) {
 		}
 	}
 	step("all instances", answers(names))
+
+	// HAProxy still has a server that stops right after its drain.
 	maintenance("on", "a0")
+	servers["a0"].Kill()
+	for range 2 * len(names) {
+		must(harness.Get(ctx, addr))(t)
+	}
 	step("one in maintenance", answers(names[1:]))
 	maintenance("on", "a1", "a2", "a3", "b0", "b1", "b2", "b3")
 	step("all in maintenance", func(ctx context.Context) error {
