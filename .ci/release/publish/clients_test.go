@@ -83,6 +83,7 @@ func (c client) testVersions(t *testing.T) {
 	dir := published(t, "1.10.0", "1.9.0", "1.10.0-dev")
 	c.gets(t, dir, "", "1.10.0")
 	c.gets(t, dir, "1.9.0", "1.9.0")
+	c.gets(t, published(t, "0.10.0-dev", "0.9.0"), "", "0.10.0-dev")
 }
 
 func (c client) testRefusals(t *testing.T) {

@@ -41,7 +41,7 @@ func findProgram(t *testing.T, program string) string {
 
 func testLockFile(t *testing.T, program string) {
 	const page = "reference/terraform/install"
-	dir, home := published(t, "1.0.0"), t.TempDir()
+	dir, home := published(t, "0.9.0"), t.TempDir()
 	server := httptest.NewTLSServer(http.FileServer(http.Dir(dir)))
 	defer server.Close()
 
@@ -68,16 +68,16 @@ func testLockFile(t *testing.T, program string) {
 	lock := block(t, page, "-net-mirror")
 	prints(lock+"cp .terraform.lock.hcl committed; echo checksums: $(grep -c h1: committed)", "checksums: 3\n")
 
-	add(t, build(t, "1.1.0", "1.1.0"), dir)
-	prints("terraform init -lockfile=readonly"+installed, "1.0.0 for linux")
+	add(t, build(t, "0.10.0", "0.10.0"), dir)
+	prints("terraform init -lockfile=readonly"+installed, "0.9.0 for linux")
 	_, err := run(lock + "cmp .terraform.lock.hcl committed")
 	check(t, err)
 
-	prints("terraform init -upgrade"+installed, "1.1.0 for linux")
+	prints("terraform init -upgrade"+installed, "0.10.0 for linux")
 
 	// The lock file also protects against a mirror whose checksums match its changed files.
-	check(t, os.RemoveAll(filepath.Join(dir, "releases/1.1.0")))
-	add(t, build(t, "1.1.0", "changed"), dir)
+	check(t, os.RemoveAll(filepath.Join(dir, "releases/0.10.0")))
+	add(t, build(t, "0.10.0", "changed"), dir)
 	_, err = run("terraform init -lockfile=readonly")
 	wantError(t, err, "checksums")
 }

@@ -198,6 +198,14 @@ func TestMemberThatLeft(t *testing.T) {
 	p.sees("All 2 members are alive", "Members 2 with gossip "+version(t), "2 alive 1 left")
 }
 
+// The overview lists the versions of agents by this order.
+func TestOrderOfVersions(t *testing.T) {
+	p := open(t, start(t, []string{"a"})[0].url())
+	p.sees("Members 1")
+	p.do(`import('./model.js').then(m => { window.sorted = ['v0.10.0', 'v0.9.1', 'v0.9.0'].sort(m.compare).join() })`)
+	p.until(`window.sorted === 'v0.9.0,v0.9.1,v0.10.0'`)
+}
+
 func TestServiceWithoutDeploys(t *testing.T) {
 	agents := start(t, []string{"a", "b"})
 	serve(t, "web", agents[0])

@@ -38,7 +38,7 @@ func (r repository) run(script string) string {
 }
 
 // TestVersionsAndTags follows a release through the steps of docs/CONTRIBUTING.md, in a repository
-// that has only the scripts.
+// that has only the scripts. As text, its second release sorts before the first.
 func TestVersionsAndTags(t *testing.T) {
 	t.Parallel()
 	if testing.Short() {
@@ -67,7 +67,7 @@ func TestVersionsAndTags(t *testing.T) {
 			t.Errorf("%s has the tags %v, want %s", commit, got, want)
 		}
 	}
-	const all = "agent/v1.2.0 lbsync/v1.2.0 v1.2.0"
+	const all = "agent/v1.10.0 lbsync/v1.10.0 v1.10.0"
 
 	r.run(`mkdir -p .ci agent/buildinfo
 		cp "$SOURCE"/Makefile .
@@ -76,30 +76,30 @@ func TestVersionsAndTags(t *testing.T) {
 		chmod +x .ci/pin
 		printf 'use (\n\t./agent\n\t./lbsync\n)\n' >go.work
 		echo '# releases' >.ci/releases
-		echo 1.2.0 >agent/buildinfo/VERSION`)
-	versions("without git", "v1.2.0-dev", "v1.2.0-dev")
+		echo 1.10.0 >agent/buildinfo/VERSION`)
+	versions("without git", "v1.10.0-dev", "v1.10.0-dev")
 	r.run(`git init && git add go.work && git commit -m old
-		echo "1.1.0 $(git rev-parse HEAD)" >>.ci/releases
+		echo "1.9.0 $(git rev-parse HEAD)" >>.ci/releases
 		git add . && git commit -m release`)
-	versions("before the tag", "v1.2.0-dev", "v1.2.0")
+	versions("before the tag", "v1.10.0-dev", "v1.10.0")
 
 	r.run("echo >>go.work")
-	versions("with a changed file", "v1.2.0-dev", "v1.2.0-dev")
+	versions("with a changed file", "v1.10.0-dev", "v1.10.0-dev")
 	refused("commit your changes")
 	r.run("git checkout go.work && touch stale")
 	refused("stale pins")
-	r.run("rm stale && git tag lbsync/v1.2.0 HEAD~")
-	refused("lbsync/v1.2.0 names the commit")
+	r.run("rm stale && git tag lbsync/v1.10.0 HEAD~")
+	refused("lbsync/v1.10.0 names the commit")
 
 	// The tag that starts the workflow is pushed last, and alone.
-	const pushes = "git push --atomic origin v1.1.0 agent/v1.2.0 lbsync/v1.2.0\n  git push origin v1.2.0\n"
-	if out := r.run("git tag -d lbsync/v1.2.0 && make tags && make tags"); !strings.HasSuffix(out, pushes) {
+	const pushes = "git push --atomic origin v1.9.0 agent/v1.10.0 lbsync/v1.10.0\n  git push origin v1.10.0\n"
+	if out := r.run("git tag -d lbsync/v1.10.0 && make tags && make tags"); !strings.HasSuffix(out, pushes) {
 		t.Errorf("make tags prints:\n%s", out)
 	}
-	tags("HEAD~", "v1.1.0")
+	tags("HEAD~", "v1.9.0")
 	tags("HEAD", all)
-	versions("at the tag", "v1.2.0", "v1.2.0")
-	r.run(`printf '## 1.2.0\ntext\n' >CHANGELOG.md && .ci/publish check v1.2.0`)
+	versions("at the tag", "v1.10.0", "v1.10.0")
+	r.run(`printf '## 1.10.0\ntext\n' >CHANGELOG.md && .ci/publish check v1.10.0`)
 	if out := r.run("make -n release KEY=k FOLDER=f"); !strings.Contains(out, "-key 'k' -old-key '' -from 'bin/release' -to 'f'") {
 		t.Errorf("with a key, make release must publish:\n%s", out)
 	}
@@ -108,16 +108,16 @@ func TestVersionsAndTags(t *testing.T) {
 	}
 
 	r.run("git commit --allow-empty -m later")
-	versions("after the tag", "v1.2.0-dev", "v1.2.0-dev")
+	versions("after the tag", "v1.10.0-dev", "v1.10.0-dev")
 	refused("raise the number")
-	if out, err := r.sh(".ci/publish check v1.2.0"); err == nil || !strings.Contains(out, "is v1.2.0-dev") {
+	if out, err := r.sh(".ci/publish check v1.10.0"); err == nil || !strings.Contains(out, "is v1.10.0-dev") {
 		t.Errorf("the workflow must refuse another commit than that of the tag: %v\n%s", err, out)
 	}
-	r.run(`echo "1.2.0 $(git rev-parse HEAD~)" >>.ci/releases && git commit -am record && git tag -d $(git tag)`)
-	versions("after the release, without tags", "v1.2.0-dev", "v1.2.0-dev")
+	r.run(`echo "1.10.0 $(git rev-parse HEAD~)" >>.ci/releases && git commit -am record && git tag -d $(git tag)`)
+	versions("after the release, without tags", "v1.10.0-dev", "v1.10.0-dev")
 
-	r.run("echo 1.3.0-dev >agent/buildinfo/VERSION && git commit -am next && make tags")
-	versions("before the next release", "v1.3.0-dev", "v1.3.0-dev")
+	r.run("echo 1.11.0-dev >agent/buildinfo/VERSION && git commit -am next && make tags")
+	versions("before the next release", "v1.11.0-dev", "v1.11.0-dev")
 	tags("HEAD~3", all)
 	tags("HEAD", "")
 }
