@@ -39,13 +39,13 @@ func TestOldDriverAcceptsAllErrors(t *testing.T) {
 	t.Parallel()
 	for _, old := range releasesBeforeAllErrors() {
 		parallel(t, "downgrade", func(t *testing.T) {
-			tryAllErrors(t, func(driver *host) *host {
+			tryAllErrors(t, tree, func(driver *host) *host {
 				driver.start(old)
 				return driver
 			})
 		})
 		parallel(t, "takeover", func(t *testing.T) {
-			tryAllErrors(t, func(driver *host) *host {
+			tryAllErrors(t, tree, func(driver *host) *host {
 				next := driver.add("n4", old)
 				next.await("rollout status "+shopKey, "approv")
 				driver.kill()
@@ -55,9 +55,18 @@ func TestOldDriverAcceptsAllErrors(t *testing.T) {
 	}
 }
 
-// tryAllErrors replaces the driver while a deploy waits for its approval.
-func tryAllErrors(t *testing.T, replace func(driver *host) *host) {
-	hosts := newCluster(t, nil, tree, tree, tree)
+func TestPlanAcceptsAllErrors(t *testing.T) {
+	bothWaysSince(t, "0.9.0", func(t *testing.T, writer, reader *build) {
+		tryAllErrors(t, writer, func(driver *host) *host {
+			driver.start(reader)
+			return driver
+		})
+	})
+}
+
+// tryAllErrors replaces the first driver while a deploy waits for its approval.
+func tryAllErrors(t *testing.T, first *build, replace func(driver *host) *host) {
+	hosts := newCluster(t, nil, first, tree, tree)
 	driver := hosts[0]
 	for _, h := range hosts[1:] {
 		h.addShopWithPages(func(release, path string) bool { return release == "v2" && path == "/" })

@@ -471,3 +471,17 @@ func TestLbsyncState(t *testing.T) {
 		same(t, "the state", before, view(reader))
 	})
 }
+
+// The entry of an instance says that the shutdown of its host drains it, so that a cache keeps its keys.
+func TestDrainOfAShutdown(t *testing.T) {
+	bothWaysSince(t, "0.9.0", func(t *testing.T, writer, reader *build) {
+		hosts := newCluster(t, nil, writer, reader)
+		for _, h := range hosts {
+			h.register("cache")
+		}
+		hosts[0].await("resolve -short cache.service", hosts[0].ip, hosts[1].ip)
+
+		hosts[0].cli("service", "pre-stop").ok(t)
+		hosts[1].await("service show -format=json cache", `"shutting_down": true`)
+	})
+}
