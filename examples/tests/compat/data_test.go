@@ -482,6 +482,6 @@ func TestDrainOfAShutdown(t *testing.T) {
 		hosts[0].await("resolve -short cache.service", hosts[0].ip, hosts[1].ip)
 
 		hosts[0].cli("service", "pre-stop").ok(t)
-		hosts[1].await("service show -format=json cache", `"shutting_down": true`)
+		hosts[1].await("service ls -all -format=json cache", `"shutting_down": true`)
 	})
 }
