@@ -70,7 +70,7 @@ var pagePrograms = []program{
 	{name: "Go", start: "exec /usr/local/bin/go-client"},
 	{name: "Java", start: "SETTING\nexec java --source 21 code", code: `import java.net.http.*;
 class Client { public static void main(String[] arguments) throws Exception {
-	var client = HttpClient.newHttpClient();
+	var client = HttpClient.newBuilder().version(HttpClient.Version.HTTP_1_1).build();
 	var request = HttpRequest.newBuilder(java.net.URI.create(` + webURL + `)).timeout(java.time.Duration.ofSeconds(2)).build();
 	System.out.println("started");
 	while (System.in.read() >= 0) {
