@@ -118,6 +118,11 @@ const StatsScope = "scope"
 // Earlier versions lack it.
 const StatReady = "ready"
 
+// StatAlone is a key in the section "gossip" of the Stats. It is "true" if the agent knows no other
+// member in any status, and has neither seeds nor an invitation. Such an agent is a ready cluster of
+// one, but may be meant to join another. Versions up to 0.9.0 lack the key.
+const StatAlone = "alone"
+
 // StatsWaits is the section of the Stats that has the reason for each wait, while StatReady is "false".
 const StatsWaits = "waits"
 

@@ -15,6 +15,10 @@ import (
 // and additional ones under "gossip", "view" and "dns".
 func (b *Backend) stats() api.Stats {
 	handled := b.cfg.Handlers.Stats()
+
+	// Decide this before the confidence is read. A join that begins meanwhile must not make the agent
+	// appear both joined and synced.
+	alone := !b.cfg.Invited && b.cfg.Cluster.Alone()
 	stats := api.Stats{
 		"agent": {"name": b.cfg.Self},
 		"runtime": {
@@ -34,6 +38,7 @@ func (b *Backend) stats() api.Stats {
 			"revision":         strconv.FormatUint(b.cfg.View.Load().Rev, 10),
 			api.StatWatch:      "1",
 			api.StatExternal:   "1",
+			api.StatAlone:      strconv.FormatBool(alone),
 			api.StatSites:      b.cfg.Datacenter,
 			"mass_start":       strconv.FormatBool(b.cfg.Cluster.InMassStart()),
 			"handlers_run":     strconv.FormatUint(handled.Run, 10),

@@ -32,6 +32,10 @@ func (c *Cluster) Settings() (name string, keys [][]byte, seeds []string, self s
 	return c.cfg.Cluster, keys, slices.Compact(seeds), cmp.Or(c.place.Addrs.Advertise, c.place.Addrs.Bind).String()
 }
 
+// Alone reports whether the agent has no seeds, and knows no other member in any status. A join that
+// a client has asked for does not count until it has found a member.
+func (c *Cluster) Alone() bool { return len(c.seeds.all) == 0 && len(c.view.Roster().Members) <= 1 }
+
 // Contacts is what an agent knows of its seeds and of the members of its last run.
 type Contacts struct {
 	// Seeds are the other live gossip agents that are seeds. If the only seeds that answer forward to
