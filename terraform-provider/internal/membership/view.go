@@ -48,6 +48,8 @@ type View struct {
 	// Distrust is the reason why the agent does not trust its member list. It is empty if there is
 	// none, and for Serf agents.
 	Distrust string
+	// Lone means that the agent has no sign of a cluster: no other member, seed or invitation.
+	Lone bool
 	// SinceContact is the time since the agent heard from another member, or 0 if unknown.
 	SinceContact time.Duration
 	// Datacenter is the site of the agent. It is empty if the agent does not know sites.

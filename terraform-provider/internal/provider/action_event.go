@@ -59,6 +59,11 @@ func (m *eventActionModel) invoke(ctx context.Context, sh *shared, progress func
 		wait = &receiptsModel{Timeout: m.WaitTimeout}
 	}
 	timeout := objectDuration(m.Timeouts, "invoke", defaultEventTimeout)
+	if err := sh.admitWithin(ctx, timeout+wait.limit(), diags); err != nil {
+		addError(diags, fmt.Sprintf("The event %q could not be fired", event.Name), err)
+		return
+	}
+
 	node, receipts, err := sh.fire(ctx, timeout, firing{EventReceiptsRequest: event, diags: diags}, wait)
 	addFireWarnings(diags, event.Name, receipts)
 

@@ -46,7 +46,11 @@ func (m *forceLeaveModel) invoke(ctx context.Context, sh *shared, _ func(string)
 	ctx, cancel := operation(ctx, objectDuration(m.Timeouts, "invoke", defaultForceLeaveTimeout))
 	defer cancel()
 	name := m.Name.ValueString()
-	before, err := sh.agent.View(ctx)
+	var before membership.View
+	err := sh.admit(ctx, diags)
+	if err == nil {
+		before, err = sh.agent.View(ctx)
+	}
 	if err == nil {
 		err = sh.agent.ForceLeave(ctx, name, m.Prune.ValueBool())
 	}

@@ -28,6 +28,11 @@ func newQueryAction() action.Action {
 func (m *queryActionModel) invoke(ctx context.Context, sh *shared, progress func(string), diags *diag.Diagnostics) {
 	ctx, cancel := operation(ctx, objectDuration(m.Timeouts, "invoke", m.defaultTimeout()))
 	defer cancel()
+	if err := sh.admit(ctx, diags); err != nil {
+		addError(diags, fmt.Sprintf("The query %q failed", m.Name.ValueString()), err)
+		return
+	}
+
 	result, err := sh.sendQuery(ctx, m.query(), func(node string, payload []byte) {
 		text := fmt.Sprintf("%d bytes of binary data", len(payload))
 		if utf8.Valid(payload) {

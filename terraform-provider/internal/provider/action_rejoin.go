@@ -52,7 +52,7 @@ func (m *rejoinModel) invoke(ctx context.Context, sh *shared, progress func(stri
 	results, err := sh.agent.Join(ctx, anyNode, peers, replayEvents)
 	warnStores(results, diags)
 	if err != nil {
-		addError(diags, "The agent could not join", err)
+		addJoinError(diags, err, results)
 		return
 	}
 

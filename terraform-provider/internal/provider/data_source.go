@@ -46,12 +46,13 @@ func (d *dataSource[M]) Schema(_ context.Context, _ datasource.SchemaRequest, re
 		Attributes:          converted[dsschema.Attribute](d.attributes),
 	}
 	resp.Schema.Attributes["timeouts"] = timeoutsAttribute(map[string]string{
-		"read": "Timeout for reading and waiting. Defaults to 30s.",
+		"read": "Timeout for reading and waiting. Defaults to 30s. With `timeouts`, the data source also waits " +
+			"for an agent that still boots.",
 	})
 }
 
-// Read calls fetch, and saves its results. It retries an unreachable agent until the timeout, but
-// only if the configuration has timeouts.
+// Read calls fetch, and saves its results. It waits for an agent that is unreachable or still
+// boots, but only if the configuration has timeouts or wait.
 func (d *dataSource[M]) Read(ctx context.Context, req datasource.ReadRequest, resp *datasource.ReadResponse) {
 	var (
 		model    M

@@ -60,6 +60,11 @@ func newCoordinatesDataSource() datasource.DataSource {
 // fetch estimates the round-trip time from one node, by default the agent, to each of the nodes, by
 // default all alive members.
 func (m *coordinatesModel) fetch(ctx context.Context, sh *shared, diags *diag.Diagnostics) {
+	if err := sh.admit(ctx, diags); err != nil {
+		addError(diags, "The coordinates could not be read", err)
+		return
+	}
+
 	nodes := elements(m.Nodes)
 	if m.Nodes.IsNull() {
 		view, err := sh.agent.View(ctx)

@@ -28,7 +28,7 @@ func newEntriesDataSource() datasource.DataSource {
 		name: "entries",
 		description: "Reads entries of the key-value store, which every gossip agent has. Without " +
 			"entries, the results are empty. If the agent cannot be reached or is isolated, the data " +
-			"source fails. The values are stored in the state, so do not read secrets. " +
+			"source fails. With `timeouts`, it waits for an agent that still boots. The values are stored in the state, so do not read secrets. " +
 			"During a rollout, it returns the stable value.",
 		attributes: map[string]schema.Attribute{
 			"prefix": optionalString("Reads only entries whose keys begin with this text, such as `app/`. " +
@@ -49,6 +49,11 @@ func newEntriesDataSource() datasource.DataSource {
 // fetch reads the entries with the prefix. It applies guard, because an isolated agent may lack
 // entries.
 func (m *entriesModel) fetch(ctx context.Context, sh *shared, diags *diag.Diagnostics) {
+	if err := sh.admit(ctx, diags); err != nil {
+		addError(diags, "The entries could not be read", err)
+		return
+	}
+
 	entries, err := sh.agent.Entries(ctx, m.Prefix.ValueString())
 	if err == nil {
 		err = checkGuard(ctx, sh.agent, m.Guard.rule())

@@ -49,6 +49,11 @@ func newKeyringDataSource() datasource.DataSource {
 // fetch reads the fingerprints of the keys. They are consistent if all nodes have all keys, and at
 // most one primary key is reported.
 func (m *keyringModel) fetch(ctx context.Context, sh *shared, diags *diag.Diagnostics) {
+	if err := sh.admit(ctx, diags); err != nil {
+		addError(diags, "The keys could not be read", err)
+		return
+	}
+
 	ring, err := sh.agent.Keyring(ctx)
 	if err != nil {
 		addError(diags, "The keys could not be read", err)

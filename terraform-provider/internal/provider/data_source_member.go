@@ -80,6 +80,7 @@ func (m *oneMemberModel) fetch(ctx context.Context, sh *shared, diags *diag.Diag
 	}
 
 	view, selected, err := selectMembers(ctx, sh.agent, wait, m.Guard.rule(), filter)
+	warnIfLone(diags, view.Lone)
 	if err != nil {
 		addError(diags, fmt.Sprintf("The member %q could not be read", name), err)
 		return

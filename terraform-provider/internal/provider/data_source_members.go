@@ -92,6 +92,7 @@ func (m *membersModel) fetch(ctx context.Context, sh *shared, diags *diag.Diagno
 	}
 
 	view, selected, err := selectMembers(ctx, sh.agent, waitCondition(m.Wait), m.Guard.rule(), filter)
+	warnIfLone(diags, view.Lone)
 	if err != nil {
 		addError(diags, "The members could not be read", err)
 		return

@@ -44,6 +44,7 @@ func newServicesDataSource() datasource.DataSource {
 func (m *servicesModel) fetch(ctx context.Context, sh *shared, diags *diag.Diagnostics) {
 	filter := m.filter()
 	view, selected, err := selectFrom(ctx, sh.agent, m.reader(sh.agent, filter), nil, m.Guard.rule(), filter)
+	warnIfLone(diags, view.Lone)
 	if err != nil {
 		addError(diags, "The services could not be read", err)
 		return

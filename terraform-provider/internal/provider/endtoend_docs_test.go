@@ -14,7 +14,7 @@ const source = "terraform {\n  required_providers {\n    gossip = {\n      sourc
 
 var example = regexp.MustCompile("(?ms)^```hcl\n(.*?)^```")
 
-// Each example of the documentation is valid, and formatted as by terraform fmt.
+// Each example of the modules and of the guide's recipe is valid, and formatted as by terraform fmt.
 func TestExamplesInDocs(t *testing.T) {
 	t.Parallel()
 	root, err := filepath.Abs("../../..")
@@ -24,9 +24,6 @@ func TestExamplesInDocs(t *testing.T) {
 	pages, err := filepath.Glob(filepath.Join(modules, "*", "README.md"))
 	if err != nil {
 		t.Fatal(err)
-	}
-	for _, name := range []string{"provider", "cluster", "events", "deploy", "data-sources"} {
-		pages = append(pages, filepath.Join(root, "docs", "reference", "terraform", name+".md"))
 	}
 
 	configs := map[string]string{}
@@ -45,6 +42,54 @@ func TestExamplesInDocs(t *testing.T) {
 		}
 	}
 	validateExamples(t, configs)
+}
+
+// reference is the folder of the provider's pages in the manual.
+const reference = "../../../docs/reference/terraform/"
+
+// firstBlock returns the complete plan of provider.md.
+func firstBlock(t *testing.T) string {
+	t.Helper()
+	text, err := os.ReadFile(reference + "provider.md")
+	succeeds(t, err)
+	return example.FindStringSubmatch(string(text))[1]
+}
+
+// Each block validates beside the first one of provider.md, unless the paragraph before it calls it
+// an excerpt.
+func TestBlocksCanBeCopied(t *testing.T) {
+	t.Parallel()
+	pages, err := filepath.Glob(reference + "*.md")
+	succeeds(t, err)
+	first := firstBlock(t)
+
+	configs := map[string]string{"first": first}
+	for _, page := range append(pages, "../../../README.md", "../../README.md") {
+		text, err := os.ReadFile(page)
+		succeeds(t, err)
+		for _, at := range example.FindAllSubmatchIndex(text, -1) {
+			paragraphs := strings.Split(strings.TrimSpace(string(text[:at[0]])), "\n\n")
+			block := string(text[at[2]:at[3]])
+			if block != first && !strings.Contains(paragraphs[len(paragraphs)-1], "excerpt") {
+				configs[fmt.Sprint(filepath.Base(page), "/", len(configs))] = first + "\n" + block
+			}
+		}
+	}
+	if len(configs) == 1 {
+		t.Fatal("the pages have no other block")
+	}
+	validateExamples(t, configs)
+}
+
+// Nothing is added to the block. Only its address is replaced, because the test has no SSH server.
+func TestFirstBlockApplies(t *testing.T) {
+	t.Parallel()
+	w := newWorkspace(t)
+	w.Write(t, "main.tf", strings.Replace(firstBlock(t), "ssh://admin@edge", startFounder(t).RPCAddr(), 1))
+	w.Run(t, "init")
+	if out := w.Run(t, "apply", "-auto-approve"); strings.Contains(out, "Warning") || !strings.Contains(out, "1 added") {
+		t.Errorf("the apply printed:\n%s", out)
+	}
 }
 
 // validateExamples checks that each configuration is formatted and valid. Each becomes a module in

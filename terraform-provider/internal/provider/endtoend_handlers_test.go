@@ -11,7 +11,6 @@ import (
 	"testing"
 
 	"github.com/gossip/gossip/agent"
-	"github.com/gossip/gossip/agent/agenttest"
 )
 
 // Each failed handler is reported, but its output only with wait, and not for a write-only value.
@@ -21,7 +20,7 @@ func TestFailedHandlersAreReported(t *testing.T) {
 	w := newWorkspace(t, "TF_LOG_PROVIDER=info", "TF_LOG_PATH="+log)
 	w.UseDevOverrides(t)
 	const fail = "=tr a-z A-Z; exit 1"
-	a := agenttest.Start(t, "n1", func(cfg *agent.Config) {
+	a := startOnlyHost(t, "n1", func(cfg *agent.Config) {
 		cfg.EventHandlers = []string{"user:deploy" + fail, "entry:app/" + fail, "query:release=echo hunter | tr a-z A-Z"}
 	})
 	const (

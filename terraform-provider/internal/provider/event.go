@@ -94,6 +94,14 @@ type receiptsModel struct {
 	AcceptFailures types.Int64  `tfsdk:"accept_failures"`
 }
 
+// limit returns how long the event waits for receipts, or 0 if m is nil.
+func (m *receiptsModel) limit() time.Duration {
+	if m == nil {
+		return 0
+	}
+	return min(duration(m.Timeout, defaultReceiptWait), api.MaxReceiptWait)
+}
+
 // firing is an event, and how to report its result.
 type firing struct {
 	api.EventReceiptsRequest
@@ -110,7 +118,7 @@ func (sh *shared) fire(ctx context.Context, timeout time.Duration, event firing,
 		node, err = sh.fireAndWarn(ctx, timeout, event)
 		return node, receipts, err
 	}
-	event.Wait = min(duration(wait.Timeout, defaultReceiptWait), api.MaxReceiptWait)
+	event.Wait = wait.limit()
 	if node, receipts, err = event.send(ctx, timeout, sh.agent.Fire); err != nil {
 		return node, receipts, err
 	}

@@ -55,6 +55,7 @@ type fakeAgent struct {
 	receipts  []api.EventReceipt
 	coords    map[string]api.Coordinate
 	doubt     *api.Confidence
+	moreStats api.Stats // see SetStat
 }
 
 // fakeRequests are the requests that an agent received, in order.
@@ -83,6 +84,8 @@ func newFakeAgent(tb testing.TB, name, token string) *fakeAgent {
 		drops:    map[string]int{},
 		after:    map[string]func(){},
 		afterN:   map[string]int{},
+
+		moreStats: api.Stats{},
 	}
 	a.members = []api.Member{fakeMember(name, "127.0.0.1", 7946, "alive", nil)}
 	a.listen(tb, loopback.Addr(tb))
@@ -156,6 +159,16 @@ func (a *fakeAgent) SetMembers(others ...api.Member) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.members = append([]api.Member{fakeMember(a.name, "127.0.0.1", 7946, "alive", nil)}, others...)
+}
+
+// SetStat adds a value to the statistics, or replaces one.
+func (a *fakeAgent) SetStat(section, key, value string) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.moreStats[section] == nil {
+		a.moreStats[section] = map[string]string{}
+	}
+	a.moreStats[section][key] = value
 }
 
 // Kill makes peers unreachable.
@@ -431,6 +444,12 @@ func (a *fakeAgent) stats() api.Stats {
 		stats["gossip"] = map[string]string{"version": "1.2.3", "cluster": "prod"}
 		stats["kv"] = map[string]string{"store_id": cmp.Or(a.store, fakeStore)}
 		stats["view"] = map[string]string{"last_contact": "1m30s ago"}
+	}
+	for section, values := range a.moreStats {
+		if stats[section] == nil {
+			stats[section] = map[string]string{}
+		}
+		maps.Copy(stats[section], values)
 	}
 	return stats
 }

@@ -22,6 +22,9 @@ import (
 // joinPause is the pause between two attempts to join the peers that are still missing.
 const joinPause = time.Second
 
+// silentPeerTime is how long an agent with the default profile waits for a peer.
+const silentPeerTime = 10 * time.Second
+
 const adviceRequireAll = "If a machine is gone for good, remove it from `peers`. To wait for machines that still " +
 	"boot, and to join missing ones again, use gossip_join with `require_all = true`."
 
@@ -32,6 +35,43 @@ func warnUnreached(results []session.PeerResult, advice string, diags *diag.Diag
 		diags.AddWarning("Not all peers were reached", printable(fmt.Sprintf("The agent did not reach %d of %d peers:\n%s\n%s",
 			len(unreached), len(results), peerLines(unreached), advice)))
 	}
+}
+
+// addJoinError reports an error of a single round of joins. If the time has run out at a peer, it
+// names each peer instead of the agent.
+func addJoinError(diags *diag.Diagnostics, err error, results []session.PeerResult) {
+	if !slices.ContainsFunc(results, cutShort) {
+		addError(diags, "The agent could not join", err)
+		return
+	}
+	diags.AddError("The join has not ended before its timeout", printable(fmt.Sprintf(
+		"The agent contacts one peer at a time, and has reached %d of %d:\n%s\n"+
+			"Remove the silent peers from `peers`, or set `timeouts` to at least %q. In the module cluster-join, "+
+			"that is the variable `timeout`. Then apply again.",
+		reached(results), len(results), peerLines(results), timeForAll(results))))
+}
+
+// cutShort reports whether the timeout has left a peer without a result of its own.
+func cutShort(r session.PeerResult) bool {
+	return errors.Is(r.Err, session.ErrNoAnswer) || errors.Is(r.Err, session.ErrNotTried)
+}
+
+// timeForAll returns a timeout that is enough even if each peer without a result is silent.
+func timeForAll(results []session.PeerResult) time.Duration {
+	slowest := silentPeerTime
+	for _, r := range results {
+		slowest = max(slowest, r.Took)
+	}
+
+	total := memberListDelay
+	for _, r := range results {
+		if cutShort(r) {
+			total += slowest
+		} else {
+			total += r.Took
+		}
+	}
+	return total.Truncate(time.Minute) + time.Minute
 }
 
 // warnStores reports that a join has merged or replaced entries, or has left two stores apart.
@@ -88,19 +128,22 @@ func (r *joinResource) joinAll(ctx context.Context, m *joinModel, peers []string
 	answered := map[string]session.PeerResult{}
 	missing := map[string]string{} // the cause, by peer
 	for _, peer := range peers {
-		missing[peer] = "no result before the apply ended"
+		missing[peer] = session.ErrNotTried.Error()
 	}
 
 	err := poll.Until(ctx, joinPause, poll.MinTry, func(ctx context.Context) (bool, error) {
 		results, err := r.agent.Join(ctx, m.Node.ValueString(), slices.Sorted(maps.Keys(missing)), m.ReplayEvents.ValueBool())
 		warnStores(results, diags)
 		for _, result := range results {
-			if result.Err != nil {
+			switch {
+			case result.Err == nil:
+				answered[result.Peer] = result
+				delete(missing, result.Peer)
+			case cutShort(result) && missing[result.Peer] != session.ErrNotTried.Error():
+				// Keep the cause of an earlier round, which says more.
+			default:
 				missing[result.Peer] = result.Err.Error()
-				continue
 			}
-			answered[result.Peer] = result
-			delete(missing, result.Peer)
 		}
 		if err != nil {
 			return false, err
@@ -131,6 +174,7 @@ func addJoinAllError(diags *diag.Diagnostics, err error, missing map[string]stri
 		return
 	}
 	diags.AddError("Not all peers have joined", printable(fmt.Sprintf("%d of %d peers are missing after %s:\n%s\n\n"+
+		"The agent contacts one peer at a time, so silent peers delay the others. "+
 		"Start or replace these machines, remove them from `peers`, or increase `timeouts`. Then apply again.",
 		len(missing), peers, end.Elapsed.Round(time.Second), strings.Join(faultLines(missing), "\n"))))
 }

@@ -66,7 +66,7 @@ func deployRow(t *testing.T) outsideRow {
 }
 
 func entryRow(t *testing.T) outsideRow {
-	a := agenttest.Start(t, "n1", nil)
+	a := startOnlyHost(t, "n1", nil)
 	c := agenttest.Dial(t, a)
 	return outsideRow{
 		agent: a.RPCAddr(), common: `"key": "k"`, first: `"value": "a"`, updated: `"value": "b"`, second: `"value": "c"`,
@@ -81,7 +81,7 @@ func entryRow(t *testing.T) outsideRow {
 }
 
 func protectedEntryRow(t *testing.T) outsideRow {
-	a := agenttest.Start(t, "n1", nil)
+	a := startOnlyHost(t, "n1", nil)
 	c := agenttest.Dial(t, a)
 	return outsideRow{
 		agent: a.RPCAddr(), common: `"key": "k"`,
@@ -100,7 +100,7 @@ func protectedEntryRow(t *testing.T) outsideRow {
 }
 
 func externalServiceRow(t *testing.T) outsideRow {
-	a := agenttest.Start(t, "n1", nil)
+	a := startOnlyHost(t, "n1", nil)
 	c := agenttest.Dial(t, a)
 	return outsideRow{
 		agent: a.RPCAddr(), common: `"node": "rds", "name": "db", "address": "db.invalid"`,
@@ -123,7 +123,7 @@ func externalServiceRow(t *testing.T) outsideRow {
 }
 
 func tagsRow(t *testing.T) outsideRow {
-	a := agenttest.Start(t, "n1", nil)
+	a := startOnlyHost(t, "n1", nil)
 	c := agenttest.Dial(t, a)
 	return outsideRow{
 		agent: a.RPCAddr(), first: `"tags": {"zone": "a"}`, updated: `"tags": {"zone": "a", "rack": "7"}`, second: `"tags": {"zone": "b"}`,
@@ -139,7 +139,7 @@ func tagsRow(t *testing.T) outsideRow {
 
 // keyringRow has the keys 0 to 4, apart from skip. A change makes key n the primary key, whose number is the object.
 func keyringRow(t *testing.T, skip int) outsideRow {
-	a := agenttest.Start(t, "n1", func(cfg *agent.Config) { cfg.KeyringFile = agenttest.KeyringFile(t, numberedKey(0)) })
+	a := startOnlyHost(t, "n1", func(cfg *agent.Config) { cfg.KeyringFile = agenttest.KeyringFile(t, numberedKey(0)) })
 	c := agenttest.Dial(t, a)
 	numbers := map[string]int{}
 	for n := range 5 {

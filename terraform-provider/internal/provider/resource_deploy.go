@@ -82,7 +82,7 @@ func (r *deployResource) Schema(_ context.Context, _ resource.SchemaRequest, res
 			"come later install the release by themselves, and the apply does not check them. An update with fewer hosts only warns. "+
 			"Defaults to `1`.", 1),
 		"wait_for_hosts": optionalDuration("Time in which the hosts must get the service, its check and its handler, "+
-			"as after a boot. Defaults to `10m`.", 0),
+			"as after a boot. Meanwhile, `TF_LOG=warn` shows what the deploy waits for. Defaults to `10m`.", 0),
 		"timeouts": timeoutsAttribute(map[string]string{
 			"create": "Timeout for the first deploy. Defaults to 1h.",
 			"update": "Timeout for each later deploy. Defaults to 1h.",
@@ -230,6 +230,11 @@ func (r *deployResource) deploy(
 		diags:  diags,
 	}
 	result, err := r.agent.Deploy(ctx, req, plan.FilesID.ValueString(), func(status api.DeployStatus) error {
+		// Judge only now: the agent may have joined during the wait for hosts.
+		if err := r.admit(ctx, diags); err != nil {
+			return err
+		}
+
 		found := pendingReleases(status)
 		if status.Release != "" {
 			found = append(found, releaseName(status.Release, status.Files))

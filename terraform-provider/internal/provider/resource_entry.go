@@ -247,6 +247,11 @@ func (r *entryResource) apply(
 		return
 	}
 
+	if err := r.admitWithin(ctx, timeout, diags); err != nil {
+		addError(diags, "The entry could not be written", err)
+		return
+	}
+
 	if ok := change.run(ctx); !ok {
 		return // the state keeps the earlier value
 	}
@@ -436,7 +441,7 @@ func (r *entryResource) Delete(ctx context.Context, req resource.DeleteRequest, 
 		// Send no deletion: the entry must also stay if the agent does not know of its protection.
 		r.agent.LeaveEntry(state.write(&state))
 		err = api.ErrProtected
-	} else {
+	} else if err = r.admitDestroy(ctx); err == nil {
 		deleted, err = r.agent.DeleteEntry(ctx, state.write(&state), evenProtected)
 	}
 

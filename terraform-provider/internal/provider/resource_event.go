@@ -191,9 +191,18 @@ func (r *eventResource) Create(ctx context.Context, req resource.CreateRequest, 
 		return
 	}
 
+	timeout := objectDuration(plan.Timeouts, "create", defaultEventTimeout)
+	patience := timeout + wait.limit()
+	if gate != nil {
+		patience += duration(gate.Timeout, defaultGateTimeout)
+	}
+	if err := r.admitWithin(ctx, patience, &resp.Diagnostics); err != nil {
+		addError(&resp.Diagnostics, fmt.Sprintf("The event %q could not be fired", event.Name), err)
+		return
+	}
+
 	// Before the event, check the earlier waves, and record the present health of the service.
 	gate.warnUncovered(ctx, r.shared, &resp.Diagnostics)
-	timeout := objectDuration(plan.Timeouts, "create", defaultEventTimeout)
 	health, err := gate.prepare(ctx, r.shared, timeout)
 	if err != nil {
 		health.finish(ctx, nil, &resp.Diagnostics)
@@ -285,7 +294,14 @@ func (r *eventResource) Delete(ctx context.Context, req resource.DeleteRequest, 
 		secret: !state.PayloadWOVersion.IsNull(),
 		diags:  &resp.Diagnostics,
 	}
-	if _, err := r.fireAndWarn(ctx, objectDuration(state.Timeouts, "delete", defaultEventTimeout), event); err != nil {
+	timeout := objectDuration(state.Timeouts, "delete", defaultEventTimeout)
+	waiting, cancel := operation(ctx, timeout)
+	defer cancel()
+	err := r.admitDestroy(waiting)
+	if err == nil {
+		_, err = r.fireAndWarn(ctx, timeout, event)
+	}
+	if err != nil {
 		resp.Diagnostics.AddError(fmt.Sprintf("The event %q of on_destroy could not be fired", last.Name.ValueString()), explain(err)+
 			"\n\nTo skip the event, remove `on_destroy` and apply, or remove the resource from "+
 			"the state with `terraform state rm`.")

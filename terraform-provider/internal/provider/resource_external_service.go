@@ -184,6 +184,11 @@ func (r *externalServiceResource) register(
 
 	ctx, cancel := operation(ctx, objectDuration(plan.Timeouts, operationName, defaultExternalTimeout))
 	defer cancel()
+	if err := r.admit(ctx, diags); err != nil {
+		addError(diags, "The external service could not be registered", err)
+		return
+	}
+
 	meta, _ := mapElements(plan.Meta)
 	definition, err := json.Marshal(map[string]any{
 		"id":      plan.id(),
@@ -351,6 +356,9 @@ func (r *externalServiceResource) Delete(ctx context.Context, req resource.Delet
 	defer cancel()
 	expected := state.expectation(&resp.Diagnostics)
 	err := r.agent.DeregisterExternal(ctx, state.Node.ValueString(), state.id(), func() error {
+		if err := r.admitDestroy(ctx); err != nil {
+			return err
+		}
 		view, err := r.agent.View(ctx)
 		if err != nil {
 			return err

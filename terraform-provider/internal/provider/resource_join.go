@@ -98,7 +98,10 @@ func (r *joinResource) Schema(ctx context.Context, _ resource.SchemaRequest, res
 		MarkdownDescription: "Joins the agent to a cluster and keeps it joined. If the agent " +
 			"later sees no other members, for example after a restart, the next apply joins it " +
 			"again without replacing the resource. To join several agents, use a provider block " +
-			"with an alias for each.",
+			"with an alias for each.\n\n**Give each block that uses the cluster `depends_on` with this resource.** " +
+			"Terraform does not know that they need the join. Before it, the agent is a cluster of one: an event " +
+			"reaches no other member, a data source lists none, and an entry or release can replace that of the " +
+			"cluster when the agent joins. Such a block only warns that the agent is alone.",
 		Attributes: map[string]schema.Attribute{
 			"peers": schema.SetAttribute{
 				ElementType: types.StringType,
@@ -148,8 +151,8 @@ func (r *joinResource) Schema(ctx context.Context, _ resource.SchemaRequest, res
 				PlanModifiers: []planmodifier.Map{ignoreEmpty{}},
 			},
 			"timeouts": timeoutsAttribute(map[string]string{
-				"create": "Timeout for joining and waiting. Defaults to 2m. Each unreachable peer " +
-					"can take 10 seconds.",
+				"create": "Timeout for joining and waiting. Defaults to 2m. Peers are tried one at a time, " +
+					"and each silent one takes 10 seconds.",
 				"update": "Timeout for joining again and waiting. Defaults to 2m.",
 				"delete": "Timeout for leaving. Defaults to 2m.",
 			}),
@@ -405,7 +408,7 @@ func (r *joinResource) joinOnce(ctx context.Context, m *joinModel, peers []strin
 	results, err := r.agent.Join(ctx, m.Node.ValueString(), peers, m.ReplayEvents.ValueBool())
 	warnStores(results, diags)
 	if err != nil {
-		addError(diags, "The agent could not join", err)
+		addJoinError(diags, err, results)
 	}
 	return results
 }

@@ -96,6 +96,11 @@ func (r *primaryKeyResource) use(
 
 	ctx, cancel := operation(ctx, objectDuration(plan.Timeouts, operationName, defaultKeyTimeout))
 	defer cancel()
+	if err := r.admit(ctx, diags); err != nil {
+		addError(diags, "The primary key could not be set on all nodes", err)
+		return
+	}
+
 	expected := expectation{
 		object: "the primary key",
 		create: operationName == "create",

@@ -76,6 +76,11 @@ func (r *queryResource) Create(ctx context.Context, req resource.CreateRequest, 
 	query.RelayFactor = uint8(plan.RelayFactor.ValueInt64()) //nolint:gosec // a validator limits it
 	ctx, cancel := operation(ctx, objectDuration(plan.Timeouts, "create", plan.defaultTimeout()))
 	defer cancel()
+	if err := r.admit(ctx, &resp.Diagnostics); err != nil {
+		addError(&resp.Diagnostics, fmt.Sprintf("The query %q failed", query.Name), err)
+		return
+	}
+
 	result, err := r.sendQuery(ctx, query, nil)
 	if err == nil {
 		err = plan.checkResponses(result.queried, result.responses)

@@ -158,21 +158,32 @@ type viewReader func(context.Context) (membership.View, error)
 
 // selectFrom reads a view with from, and returns it with the members that match the filter. It
 // fails if guard rejects the view, or if the token may not read the services of the filter. Unless
-// wait is nil, it repeats the read until that condition is met.
+// wait is nil, it repeats the read until that condition is met. With an error, it returns the last
+// view that it has read.
 func selectFrom(
 	ctx context.Context, agent *session.Agent, from viewReader,
 	wait *membership.Wait, guard membership.Guard, filter membership.Filter,
 ) (membership.View, []membership.Member, error) {
+	var last membership.View
 	read := func(ctx context.Context) (membership.View, error) {
 		view, err := from(ctx)
 		if err != nil {
 			return view, err
 		}
+		last = view
 		return view, agent.Require(ctx, view, filter.Services()...)
 	}
 
 	if wait != nil {
-		return wait.Until(ctx, read, guard, filter)
+		_, selected, err := wait.Until(ctx, read, guard, filter)
+		return last, selected, err
+	}
+
+	// Without refuse_isolated, the list of an agent that still boots is accepted.
+	if guard.RefuseIsolated && session.MayWait(ctx) {
+		if _, err := agent.AwaitSynced(ctx); err != nil {
+			return last, nil, err
+		}
 	}
 	view, err := read(ctx)
 	if err != nil {

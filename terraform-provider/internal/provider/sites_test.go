@@ -21,7 +21,7 @@ const acceptAll = `, "guard": {"refuse_isolated": false}`
 // startSite starts an agent with one instance of web, whose check has the ID c.
 func startSite(t *testing.T, node, datacenter, address string, sites ...agent.Site) *agent.Agent {
 	t.Helper()
-	a := agenttest.Start(t, node, func(cfg *agent.Config) { cfg.Datacenter, cfg.Sites = datacenter, sites })
+	a := startOnlyHost(t, node, func(cfg *agent.Config) { cfg.Datacenter, cfg.Sites = datacenter, sites })
 	definition := fmt.Sprintf(`{"name": "web", "address": %q, "port": 80, "check": {"id": "c", "ttl": "1h", "status": "passing"}}`, address)
 	if _, err := a.ServiceRegister(t.Context(), api.ServiceRegisterRequest{Definition: []byte(definition)}); err != nil {
 		t.Fatal(err)

@@ -39,8 +39,7 @@ func (a *Agent) Deploy(
 	ctx context.Context, req DeployRequest, plannedFiles string, check func(api.DeployStatus) error,
 ) (DeployResult, error) {
 	// Wait for the agent, whose host may still be booting. This also chooses its address.
-	connectOnly := func(context.Context, *client.Client) error { return nil }
-	if err := a.read(ctx, fmt.Sprintf("deploy %q", req.Service), connectOnly); err != nil {
+	if _, err := a.AwaitSynced(ctx); err != nil {
 		return DeployResult{}, err
 	}
 
@@ -108,7 +107,7 @@ func (a *Agent) awaitDeployStatus(ctx context.Context, req DeployRequest) (api.D
 
 		if cause.Error() != logged {
 			logged = cause.Error()
-			tflog.Info(ctx, "waiting, because "+logged)
+			logWait(ctx, cause)
 		}
 		select {
 		case <-time.After(pause):

@@ -98,6 +98,8 @@ func (e *Error) Hint() string {
 		cluster *WrongClusterError
 		entry   *EntryConflictError
 		tags    *tagowner.ConflictError
+		waiting notSyncedError
+		early   notSyncedRefusal
 	)
 	tlsFailed, _ := isTLS(e.Err)
 
@@ -152,6 +154,20 @@ func (e *Error) Hint() string {
 			"data source, so that it is read during apply."
 	case errors.Is(e.Err, context.Canceled):
 		return "The run was interrupted."
+	case errors.As(e.Err, &waiting), errors.Is(e.Err, api.ErrTokenUnchecked):
+		return "Run `gossip doctor` on the host of the agent. If its cluster only needs more time, increase " +
+			"`timeouts`. If a gossip_join or gossip_cluster gives the agent its cluster, add that resource to `depends_on`."
+	case errors.As(e.Err, &early):
+		return "The agent is not ready. If a gossip_join of this configuration joins it, add that resource to " +
+			"`depends_on`, and check what this block has changed before the join. To make a data source wait for " +
+			"an agent that still boots, set `timeouts`."
+	case errors.Is(e.Err, ErrNotTried):
+		return "The provider tries `addresses` one at a time, each for up to `request_timeout`. Remove the silent " +
+			"addresses, or list them last. Or lower `request_timeout`, or increase `timeouts`."
+	case errors.Is(e.Err, client.ErrAuth) && strings.Contains(e.Addr, "ssh://"):
+		return "Without a token, the SSH user must be in the `admin_group` of the agent. After `gossip init` or `gossip join`, " +
+			"that is the group gossip: run `sudo usermod -aG gossip USER` on that host. Or set `token` in the provider block, " +
+			"or GOSSIP_RPC_AUTH, to a token whose level and scope allow the request. `gossip token ls` shows them."
 	case errors.Is(e.Err, client.ErrAuth):
 		return "Set `token` in the provider block, or GOSSIP_RPC_AUTH, to the `rpc_auth` of the " +
 			"agent, or to a token whose level and scope allow the request. `gossip token ls` shows them. " +

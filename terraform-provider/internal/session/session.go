@@ -125,6 +125,7 @@ func (a *Agent) readView(ctx context.Context, c *client.Client) (api.Stats, memb
 
 	view := membership.NewView(stats["agent"]["name"], members)
 	view.Distrust = confidence.Distrust()
+	view.Lone = isLone(stats) && len(view.Members) <= 1 // the members are newer than the statistics
 	view.Datacenter = stats["gossip"][api.StatSites]
 	view.Scope = stats[api.StatsScope]["services"]
 	lastContact := strings.TrimSuffix(stats["view"]["last_contact"], " ago")
@@ -136,7 +137,8 @@ func (a *Agent) readView(ctx context.Context, c *client.Client) (api.Stats, memb
 type PeerResult struct {
 	Peer string
 	Self bool  // the peer is the agent itself and was skipped
-	Err  error // nil if the peer was reached
+	Err  error // nil if the peer was reached; it names the time of a slow failure
+	Took time.Duration
 
 	// StoreNotice says what has happened to the entries if the peer had another store, or is "".
 	StoreNotice string
@@ -144,7 +146,8 @@ type PeerResult struct {
 
 // Join makes the agent join each peer in turn, so that each has its own result. Unless node is "",
 // the agent must have this name. The error is not nil if the agent could not be reached, but nil if
-// peers could not be reached. With an error, it returns the results so far.
+// peers could not be reached. With an error, it returns the results so far. If the time has run out,
+// the remaining peers have the results [ErrNoAnswer] and [ErrNotTried].
 func (a *Agent) Join(ctx context.Context, node string, peers []string, replay bool) ([]PeerResult, error) {
 	var results []PeerResult
 	err := a.write(ctx, "join", func(ctx context.Context, c *client.Client) error {
@@ -157,26 +160,45 @@ func (a *Agent) Join(ctx context.Context, node string, peers []string, replay bo
 		}
 
 		self, _ := view.Member(view.Observer)
+		var timeoutErr error
 		for _, peer := range peers {
 			result := PeerResult{Peer: peer, Self: IsSelf(peer, self.Endpoint)}
-			if !result.Self {
-				response, err := c.JoinWith(ctx, api.JoinRequest{Existing: []string{peer}, Replay: replay})
-				result.StoreNotice = response.Entries
-				var refusal *client.RemoteError
-				switch {
-				case errors.As(err, &refusal) && !errors.Is(err, client.ErrAuth):
-					result.Err = errors.New(firstLine(refusal.Message))
-				case err != nil:
+			switch {
+			case result.Self:
+				// The agent need not join itself.
+			case timeoutErr != nil:
+				result.Err = ErrNotTried
+			default:
+				result, err = joinPeer(ctx, c, peer, replay)
+				if err != nil && !expired(ctx) {
 					return err
-				case response.Num == 0:
-					result.Err = errors.New("the agent contacted no host at this address")
 				}
+				timeoutErr = err
 			}
 			results = append(results, result)
 		}
-		return nil
+		return timeoutErr
 	})
 	return results, err
+}
+
+// joinPeer makes the agent join one peer. It returns an error if the agent has given no result.
+func joinPeer(ctx context.Context, c *client.Client, peer string, replay bool) (PeerResult, error) {
+	start := time.Now()
+	response, err := c.JoinWith(ctx, api.JoinRequest{Existing: []string{peer}, Replay: replay})
+	result := PeerResult{Peer: peer, StoreNotice: response.Entries, Took: time.Since(start)}
+
+	var refusal *client.RemoteError
+	switch {
+	case errors.As(err, &refusal) && !errors.Is(err, client.ErrAuth):
+		result.Err = withTime(errors.New(firstLine(refusal.Message)), result.Took)
+	case err != nil:
+		result.Err = withTime(ErrNoAnswer, result.Took)
+		return result, err
+	case response.Num == 0:
+		result.Err = errors.New("the agent contacted no host at this address")
+	}
+	return result, nil
 }
 
 // Leave makes the agent leave the cluster. Its process then ends. The agent must have the name
@@ -212,6 +234,9 @@ type retryKey struct{}
 func RetryUntilDeadline(ctx context.Context) context.Context {
 	return context.WithValue(ctx, retryKey{}, true)
 }
+
+// MayWait reports whether ctx is from [RetryUntilDeadline].
+func MayWait(ctx context.Context) bool { return ctx.Value(retryKey{}) != nil }
 
 // read runs fn with a new connection, and retries it after network errors.
 func (a *Agent) read(ctx context.Context, op string, fn func(context.Context, *client.Client) error) error {
@@ -282,7 +307,8 @@ func (a *Agent) run(
 func explainsTimeout(ctx context.Context, err error, earlier *Error) bool {
 	_, nodesFailed := errors.AsType[*NodesError](err)
 	_, keyRisks := errors.AsType[*KeyRisksError](err)
-	if nodesFailed || keyRisks {
+	_, notSynced := errors.AsType[notSyncedError](err)
+	if nodesFailed || keyRisks || notSynced {
 		return true
 	}
 	if _, unreachable := errors.AsType[unreachableError](err); !unreachable || ctx.Err() != nil {
@@ -302,8 +328,13 @@ func (a *Agent) getsExtraRetry(ctx context.Context, err error, begin time.Time) 
 		return time.Since(begin) < a.cfg.Timeout
 	}
 
+	// An agent that still boots is no network error, so Retry.Max does not apply.
+	if _, notSynced := errors.AsType[notSyncedError](err); notSynced || errors.Is(err, api.ErrTokenUnchecked) {
+		return MayWait(ctx)
+	}
+
 	_, unreachable := errors.AsType[unreachableError](err)
-	return unreachable && a.cfg.Retry.Max > 0 && ctx.Value(retryKey{}) != nil // see RetryUntilDeadline
+	return unreachable && a.cfg.Retry.Max > 0 && MayWait(ctx)
 }
 
 func timedOut(err error) bool {
@@ -316,13 +347,19 @@ func timedOut(err error) bool {
 func (a *Agent) once(ctx context.Context, fn func(context.Context, *client.Client) error) (string, error) {
 	addrs, chosen := a.addrs()
 	var errs []error
-	for _, addr := range addrs {
+	for i, addr := range addrs {
+		if i > 0 && expired(ctx) {
+			errs = append(errs, ErrNotTried)
+			continue
+		}
+
+		start := time.Now()
 		c, err := client.Dial(ctx, a.clientConfig(addr))
 		if err != nil {
 			if (&Error{Err: err}).Permanent() {
 				return addr, notSentError{err}
 			}
-			errs = append(errs, err)
+			errs = append(errs, withTime(err, time.Since(start)))
 			continue
 		}
 
@@ -333,12 +370,17 @@ func (a *Agent) once(ctx context.Context, fn func(context.Context, *client.Clien
 		}
 		if err == nil {
 			a.chooseAddr(addr)
-			err = fn(ctx, c)
+			err = a.markNotSynced(ctx, c, fn(ctx, c))
 		}
 		_ = c.Close()
 		return addr, err
 	}
-	return strings.Join(addrs, ", "), notSentError{unreachableError{errors.Join(errs...)}}
+
+	cause := errors.Join(errs...)
+	if len(addrs) > 1 {
+		cause = addressErrors{addrs, errs}
+	}
+	return strings.Join(addrs, ", "), notSentError{unreachableError{cause}}
 }
 
 func (a *Agent) clientConfig(addr string) client.Config {

@@ -9,3 +9,9 @@ resource "gossip_join" "db" {
   min_contacted = 2
   wait          = { min = 5, stable_for = "3s" }
 }
+
+resource "gossip_event" "reload" {
+  provider   = gossip.db
+  name       = "reload"
+  depends_on = [gossip_join.db] # or the event may reach only this agent
+}

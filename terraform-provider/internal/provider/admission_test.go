@@ -1,0 +1,302 @@
+package provider
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/terraform-plugin-go/tftypes"
+
+	"github.com/gossip/gossip/agent"
+	"github.com/gossip/gossip/agent/agenttest"
+	"github.com/gossip/gossip/agent/agenttest/loopback"
+	"github.com/gossip/gossip/agent/api"
+)
+
+// aloneWarning is the summary of the warning for a lone agent.
+const aloneWarning = "The agent is alone"
+
+// clusterResources returns the arguments of the resources that use the cluster, for agents with
+// the key 0. gossip_deploy needs hosts, so TestPlansWithAndWithoutDependsOn has it.
+func clusterResources(t *testing.T) map[string]string {
+	return map[string]string{
+		"gossip_barrier":          `"min_alive": 1`,
+		"gossip_entry":            `"key": "k", "value": "v"`,
+		"gossip_event":            `"name": "deploy"`,
+		"gossip_external_service": `"node": "rds", "name": "db", "address": "127.0.0.1"`,
+		"gossip_key":              keyOf(numberedKey(1), "1"),
+		"gossip_primary_key":      primaryOf(t, numberedKey(0)),
+		"gossip_query":            `"name": "load", "query_timeout": "10ms"`,
+	}
+}
+
+// clusterDataSources has the arguments of the data sources that read the cluster.
+var clusterDataSources = map[string]string{
+	"gossip_coordinates": "",
+	"gossip_entries":     "",
+	"gossip_keyring":     "",
+	"gossip_member":      `"name": "n1"`,
+	"gossip_members":     "",
+	"gossip_service":     `"name": "web", "failover": true`,
+	"gossip_services":    "",
+}
+
+// startWithKey starts an agent with the key 0.
+func startWithKey(t *testing.T, name string, change func(*agent.Config)) *agent.Agent {
+	return agenttest.Start(t, name, func(cfg *agent.Config) {
+		cfg.KeyringFile = agenttest.KeyringFile(t, numberedKey(0))
+		change(cfg)
+	})
+}
+
+// startOnlyHost starts the only host of a cluster. It is its own seed, so it is not alone. change
+// may be nil.
+func startOnlyHost(t *testing.T, name string, change func(*agent.Config)) *agent.Agent {
+	t.Helper()
+	a := agenttest.Start(t, name, func(cfg *agent.Config) {
+		cfg.Bind = loopback.Addr(t)
+		cfg.RetryJoin = []string{cfg.Bind}
+		if change != nil {
+			change(cfg)
+		}
+	})
+	awaitSynced(t, a)
+	return a
+}
+
+// startFounder starts the only host of a cluster with an invitation that has no seeds.
+func startFounder(t *testing.T) *agent.Agent {
+	t.Helper()
+	invitation := newCore(t, "gossip_invitation", loopback.Addr(t))
+	invitation.applies(toCreate, fmt.Sprintf(`"cluster": "prod", "key": %q`, numberedKey(0)))
+	file := filepath.Join(t.TempDir(), "invitation")
+	succeeds(t, os.WriteFile(file, []byte(flatten(t, invitation.state["this"].value)["invitation"]), 0o600))
+	a := agenttest.Start(t, "n1", func(cfg *agent.Config) {
+		cfg.InvitationFile = file
+		cfg.DataDir = t.TempDir()
+	})
+	_, err := agenttest.Dial(t, a).ClusterFound(t.Context(), api.ClusterFoundRequest{})
+	succeeds(t, err)
+	return a
+}
+
+func awaitSynced(t *testing.T, a *agent.Agent) {
+	t.Helper()
+	agenttest.Poll(t, "a complete view", func() bool { return a.Confidence().Synced }, func() string { return a.Confidence().Evidence })
+}
+
+// seededBy makes an agent wait for a seed.
+func seededBy(seed string) func(*agent.Config) {
+	return func(cfg *agent.Config) {
+		cfg.RetryJoin = []string{seed}
+		cfg.RetryInterval = 100 * time.Millisecond
+	}
+}
+
+// A new resource or data source must decide whether it uses the cluster.
+func TestEachBlockIsAdmitted(t *testing.T) {
+	t.Parallel()
+	others := " gossip_agent gossip_cluster gossip_deploy gossip_invitation gossip_join gossip_tags "
+	resources := clusterResources(t)
+	for kind := range schemas(t).ResourceSchemas {
+		if _, ok := resources[kind]; !ok && !strings.Contains(others, " "+kind+" ") {
+			t.Errorf("clusterResources lacks %s", kind)
+		}
+	}
+	for kind := range schemas(t).DataSourceSchemas {
+		if _, ok := clusterDataSources[kind]; !ok && !strings.Contains(others, " "+kind+" ") {
+			t.Errorf("clusterDataSources lacks %s", kind)
+		}
+	}
+}
+
+func TestOnlyALoneAgentCausesTheWarning(t *testing.T) {
+	t.Parallel()
+	for name, tt := range map[string]struct {
+		start func(*testing.T) *agent.Agent
+		warns bool
+	}{
+		"alone":   {func(t *testing.T) *agent.Agent { return startWithKey(t, "n1", func(*agent.Config) {}) }, true},
+		"founder": {startFounder, false},
+		"joined": {func(t *testing.T) *agent.Agent {
+			a := startWithKey(t, "n1", func(*agent.Config) {})
+			startWithKey(t, "n2", seededBy(a.GossipAddr()))
+			agenttest.WaitMembers(t, a, 2, api.StatusAlive)
+			awaitSynced(t, a)
+			return a
+		}, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			a := tt.start(t)
+			check := func(kind, said string, want bool) {
+				t.Helper()
+				if got := strings.Contains(said, aloneWarning) && strings.Contains(said, "depends_on"); got != want {
+					t.Errorf("%s warns: %t, want %t: %s", kind, got, want, said)
+				}
+			}
+
+			for kind, arguments := range clusterResources(t) {
+				c := newCore(t, kind, a.RPCAddr())
+				actions := c.plans(toCreate, arguments)
+				check("the plan of "+kind, c.warnings.String(), false) // it cannot see depends_on
+				if errs := c.applyPlan(actions); errs != "" {
+					t.Errorf("%s: %s", kind, errs)
+				}
+				check(kind, c.warnings.String(), tt.warns)
+			}
+
+			s := serveAt(t, text(a.RPCAddr()))
+			for kind, arguments := range clusterDataSources {
+				values, said := s.tryRead(kind, arguments)
+				if values == nil {
+					t.Errorf("%s: %s", kind, said)
+				}
+				check(kind, said, tt.warns)
+			}
+			for _, kind := range []string{"gossip_event", "gossip_force_leave", "gossip_query"} {
+				arguments := map[string]tftypes.Value{"name": text("x")}
+				if kind == "gossip_query" {
+					arguments["query_timeout"] = text("10ms")
+				}
+				_, said := s.invoke(kind, arguments)
+				check("the action "+kind, said, tt.warns)
+			}
+
+			// These concern only the agent itself.
+			_, said := s.tryRead("gossip_agent", "")
+			check("gossip_agent", said, false)
+			tags := newCore(t, "gossip_tags", a.RPCAddr())
+			tags.applies(toCreate, `"tags": {"zone": "a"}`)
+			check("gossip_tags", tags.warnings.String(), false)
+		})
+	}
+}
+
+func TestJoinsNeverWarnOfALoneAgent(t *testing.T) {
+	t.Parallel()
+	a := newFakeAgent(t, "n1", "")
+	a.SetStat("gossip", api.StatAlone, "true")
+	_, said := serve(t, a).invoke("gossip_rejoin", map[string]tftypes.Value{"peers": textSet("10.0.0.2")})
+
+	a.SetMembers()
+	join := newCore(t, "gossip_join", a.Addr())
+	join.applies(toCreate, `"peers": ["10.0.0.2"]`)
+	if said += join.warnings.String(); strings.Contains(said, aloneWarning) {
+		t.Error(said)
+	}
+}
+
+// A block that waits for members judges afterwards, when the join has ended.
+func TestNoWarningAfterAWaitForMembers(t *testing.T) {
+	t.Parallel()
+	a := newFakeAgent(t, "n1", "")
+	a.SetStat("gossip", api.StatAlone, "true")
+	a.AfterCalls(api.CommandMembers, 3, func() { a.SetMembers(fakeMember("n2", "10.0.0.2", 7946, "alive", nil)) })
+	if _, said := serve(t, a).tryRead("gossip_members", `"wait": {"min": 2, "poll": "10ms"}`); said != "" {
+		t.Error(said)
+	}
+
+	// In a plan, the wait cannot succeed: the join comes only in the apply.
+	a.SetMembers()
+	serve(t, a).readFails("gossip_members", `"wait": {"min": 2, "timeout": "50ms"}`, "depends_on")
+}
+
+// Serf and version 0.9.0 do not say whether they are alone.
+func TestWarningWithoutTheKeyOfStats(t *testing.T) {
+	t.Parallel()
+	for _, tt := range []struct {
+		members, encrypted string
+		warns              bool
+	}{{"1", "false", true}, {"1", "true", false}, {"2", "false", false}} {
+		a := newFakeAgent(t, "n1", "")
+		a.SetStat("serf", "members", tt.members)
+		a.SetStat("serf", "encrypted", tt.encrypted)
+		c := newCore(t, "gossip_event", a.Addr())
+		c.applies(toCreate, `"name": "deploy"`)
+		if strings.Contains(c.warnings.String(), aloneWarning) != tt.warns {
+			t.Errorf("%+v: the warnings are %q", tt, &c.warnings)
+		}
+	}
+}
+
+// The seed starts only after the blocks with short timeouts have failed. The others wait meanwhile.
+func TestBlocksWaitForABootingAgent(t *testing.T) {
+	t.Parallel()
+	seed := loopback.Addr(t)
+	a := startWithKey(t, "n1", seededBy(seed))
+	const short = 500 * time.Millisecond
+
+	var patient, impatient sync.WaitGroup
+	start := func(kind string, prepare func(timeout time.Duration) (run func() (errs string))) {
+		long, brief := prepare(time.Minute), prepare(short)
+		patient.Go(func() {
+			if errs := long(); errs != "" {
+				t.Errorf("%s has not waited: %s", kind, errs)
+			}
+		})
+		impatient.Go(func() {
+			begin := time.Now()
+			errs := brief()
+			if took := time.Since(begin); took < short || !strings.Contains(errs, "no seed has answered") {
+				t.Errorf("%s has ended after %s with the errors %q", kind, took, errs)
+			}
+		})
+	}
+	read := func(kind, arguments string) func() string {
+		s := serveAt(t, text(a.RPCAddr()))
+		return func() string {
+			if values, said := s.tryRead(kind, arguments); values == nil {
+				return said
+			}
+			return ""
+		}
+	}
+
+	for kind, arguments := range clusterResources(t) {
+		start(kind, func(timeout time.Duration) func() string {
+			c := newCore(t, kind, a.RPCAddr())
+			actions := c.plans(toCreate, fields(arguments, fmt.Sprintf(`"timeouts": {"create": %q}`, timeout)))
+			return func() string { return c.applyPlan(actions) }
+		})
+	}
+	for kind, arguments := range clusterDataSources {
+		start(kind, func(timeout time.Duration) func() string {
+			return read(kind, fields(arguments, fmt.Sprintf(`"timeouts": {"read": %q}`, timeout)))
+		})
+	}
+	start("wait", func(timeout time.Duration) func() string {
+		return read("gossip_service", fmt.Sprintf(`"name": "web", "failover": true, "wait": {"timeout": %q}`, timeout))
+	})
+
+	// These have asked for no wait, accept the list of any agent, or concern only this one.
+	s := serveAt(t, text(a.RPCAddr()))
+	s.readFails("gossip_members", "", "no seed has answered")
+	s.readFails("gossip_entries", "", "no seed has answered")
+	s.reads("gossip_members", `"guard": {"refuse_isolated": false}, "timeouts": {"read": "1m"}`, attributes{"total": "1"})
+	s.reads("gossip_agent", `"timeouts": {"read": "1m"}`, attributes{"name": "n1"})
+	newCore(t, "gossip_tags", a.RPCAddr()).applies(toCreate, `"tags": {"zone": "a"}`)
+
+	impatient.Wait()
+	startWithKey(t, "seed", func(cfg *agent.Config) { cfg.Bind = seed })
+	patient.Wait()
+}
+
+// A retry would hide that a join has overtaken the change.
+func TestNoWaitAfterTheFirstChange(t *testing.T) {
+	t.Parallel()
+	a := newFakeAgent(t, "n1", "")
+	a.AfterCalls(api.CommandEvent, 1, func() {
+		a.SetStat("view", "synced", "false")
+		a.SetStat("view", "evidence", "it is still fetching")
+		a.Fail(api.CommandEvent, "any text")
+	})
+	newCore(t, "gossip_event", a.Addr()).applyFails(`"name": "deploy"`, "depends_on")
+	if n := a.Calls(api.CommandEvent); n != 1 {
+		t.Errorf("the change was sent %d times", n)
+	}
+}
