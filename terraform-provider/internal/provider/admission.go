@@ -8,7 +8,7 @@ import (
 )
 
 // This file has what precedes each use of the cluster: the wait for an agent that still boots, and
-// the warning for a lone agent.
+// the warning for a lone agent. Blocks that wait for members or hosts call warnIfLone after that wait.
 //
 // Without depends_on, Terraform runs a block before or beside gossip_join, and the block succeeds on
 // the agent alone. A refusal would break each plan for a single agent. A lock cannot help, because

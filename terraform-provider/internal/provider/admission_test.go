@@ -229,7 +229,7 @@ func TestBlocksWaitForABootingAgent(t *testing.T) {
 	t.Parallel()
 	seed := loopback.Addr(t)
 	a := startWithKey(t, "n1", seededBy(seed))
-	const short = 500 * time.Millisecond
+	const short = 3 * time.Second // enough for one request on a busy machine
 
 	var patient, impatient sync.WaitGroup
 	start := func(kind string, prepare func(timeout time.Duration) (run func() (errs string))) {

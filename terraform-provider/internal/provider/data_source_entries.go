@@ -28,8 +28,8 @@ func newEntriesDataSource() datasource.DataSource {
 		name: "entries",
 		description: "Reads entries of the key-value store, which every gossip agent has. Without " +
 			"entries, the results are empty. If the agent cannot be reached or is isolated, the data " +
-			"source fails. With `timeouts`, it waits for an agent that still boots. The values are stored in the state, so do not read secrets. " +
-			"During a rollout, it returns the stable value.",
+			"source fails. With `timeouts`, it waits for an agent that still boots. The values are stored " +
+			"in the state, so do not read secrets. During a rollout, it returns the stable value.",
 		attributes: map[string]schema.Attribute{
 			"prefix": optionalString("Reads only entries whose keys begin with this text, such as `app/`. " +
 				"Defaults to all entries."),

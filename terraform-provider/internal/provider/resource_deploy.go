@@ -229,12 +229,8 @@ func (r *deployResource) deploy(
 		values: append([]string{plan.releaseName()}, shown...),
 		diags:  diags,
 	}
-	result, err := r.agent.Deploy(ctx, req, plan.FilesID.ValueString(), func(status api.DeployStatus) error {
-		// Judge only now: the agent may have joined during the wait for hosts.
-		if err := r.admit(ctx, diags); err != nil {
-			return err
-		}
-
+	result, err := r.agent.Deploy(ctx, req, plan.FilesID.ValueString(), func(status api.DeployStatus, lone bool) error {
+		warnIfLone(diags, lone)
 		found := pendingReleases(status)
 		if status.Release != "" {
 			found = append(found, releaseName(status.Release, status.Files))

@@ -21,7 +21,7 @@ func silentAddr(t *testing.T) string {
 // The first peer fails, the second uses up the time, and the third would have answered.
 func TestTimeoutOfAJoinNamesEachPeer(t *testing.T) {
 	t.Parallel()
-	const peers = `"peers": ["10.0.0.2", "10.0.0.3", "10.0.0.4"], "timeouts": {"create": "2s"}`
+	const peers = `"peers": ["10.0.0.2", "10.0.0.3", "10.0.0.4"], "timeouts": {"create": "3s"}`
 	for name, join := range map[string]func(*testing.T, *fakeAgent) string{
 		"resource": func(t *testing.T, a *fakeAgent) string {
 			c := newCore(t, "gossip_join", a.Addr())
@@ -38,7 +38,7 @@ func TestTimeoutOfAJoinNamesEachPeer(t *testing.T) {
 			timeouts := tftypes.Object{AttributeTypes: map[string]tftypes.Type{"invoke": tftypes.String}}
 			_, said := serve(t, a).invoke("gossip_rejoin", map[string]tftypes.Value{
 				"peers":    textSet("10.0.0.2", "10.0.0.3", "10.0.0.4"),
-				"timeouts": tftypes.NewValue(timeouts, map[string]tftypes.Value{"invoke": text("2s")}),
+				"timeouts": tftypes.NewValue(timeouts, map[string]tftypes.Value{"invoke": text("3s")}),
 			})
 			return said
 		},

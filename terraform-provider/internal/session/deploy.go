@@ -33,10 +33,10 @@ type DeployRequest = client.DeployRequest
 type DeployResult = client.DeployResult
 
 // Deploy deploys a release with [client.Deploy]. It succeeds only if the files of the release have
-// the ID plannedFiles; "" means no files. check gets the status just before the deploy, and its
-// error prevents the deploy.
+// the ID plannedFiles; "" means no files. check gets the status just before the deploy, and
+// whether the agent is alone. Its error prevents the deploy.
 func (a *Agent) Deploy(
-	ctx context.Context, req DeployRequest, plannedFiles string, check func(api.DeployStatus) error,
+	ctx context.Context, req DeployRequest, plannedFiles string, check func(_ api.DeployStatus, lone bool) error,
 ) (DeployResult, error) {
 	// Wait for the agent, whose host may still be booting. This also chooses its address.
 	if _, err := a.AwaitSynced(ctx); err != nil {
@@ -52,11 +52,21 @@ func (a *Agent) Deploy(
 	}
 
 	start := time.Now()
-	status, err := a.awaitDeployStatus(ctx, req)
+	if err := a.awaitHosts(ctx, req); err != nil {
+		return DeployResult{}, err
+	}
+
+	// Read both only now, and the status last: meanwhile, the agent may have joined a cluster with
+	// another release, or others may have deployed.
+	lone, err := a.AwaitSynced(ctx)
 	if err != nil {
 		return DeployResult{}, err
 	}
-	if err := check(status); err != nil {
+	status, err := a.DeployStatus(ctx, req.Service)
+	if err != nil {
+		return DeployResult{}, err
+	}
+	if err := check(status, lone); err != nil {
 		return DeployResult{}, err
 	}
 
@@ -79,9 +89,8 @@ func (a *Agent) Deploy(
 	return result, err
 }
 
-// awaitDeployStatus returns the status at the time when the deploy can begin, or when req.AwaitHosts
-// has passed. An earlier status would miss the deploys of others during that wait.
-func (a *Agent) awaitDeployStatus(ctx context.Context, req DeployRequest) (api.DeployStatus, error) {
+// awaitHosts returns when the deploy can begin, or when req.AwaitHosts has passed.
+func (a *Agent) awaitHosts(ctx context.Context, req DeployRequest) error {
 	const pause = 500 * time.Millisecond
 	until := time.Now().Add(req.AwaitHosts)
 	logged := "" // the last cause in the log
@@ -92,9 +101,9 @@ func (a *Agent) awaitDeployStatus(ctx context.Context, req DeployRequest) (api.D
 		var cause error // why the deploy cannot begin yet
 		switch {
 		case errors.Is(err, ErrUnsupported), errors.Is(err, client.ErrAuth):
-			return status, err // waiting does not help
+			return err // waiting does not help
 		case !time.Now().Before(until):
-			return status, err
+			return err
 		case err != nil:
 			cause = err
 		case status.Refusal != "":
@@ -102,7 +111,7 @@ func (a *Agent) awaitDeployStatus(ctx context.Context, req DeployRequest) (api.D
 		case len(hosts) < req.MinHosts:
 			cause = fmt.Errorf("only %d of %d hosts have the service %s", len(hosts), req.MinHosts, req.Service)
 		default:
-			return status, nil
+			return nil
 		}
 
 		if cause.Error() != logged {
@@ -112,7 +121,7 @@ func (a *Agent) awaitDeployStatus(ctx context.Context, req DeployRequest) (api.D
 		select {
 		case <-time.After(pause):
 		case <-ctx.Done():
-			return status, cause
+			return cause
 		}
 	}
 }

@@ -99,7 +99,7 @@ func (e *Error) Hint() string {
 		entry   *EntryConflictError
 		tags    *tagowner.ConflictError
 		waiting notSyncedError
-		early   notSyncedRefusal
+		early   earlyRefusalError
 	)
 	tlsFailed, _ := isTLS(e.Err)
 

@@ -21,10 +21,10 @@ type notSyncedError struct{ waits string }
 
 func (e notSyncedError) Error() string { return "the agent is not ready, and waits for " + e.waits }
 
-// notSyncedRefusal marks the refusal of an agent that was not synced just afterwards.
-type notSyncedRefusal struct{ error }
+// earlyRefusalError marks the refusal of an agent that was not synced just afterwards.
+type earlyRefusalError struct{ error }
 
-func (e notSyncedRefusal) Unwrap() error { return e.error }
+func (e earlyRefusalError) Unwrap() error { return e.error }
 
 // checkSynced returns a notSyncedError for an agent that still boots or joins. It ignores the other
 // reasons why an agent is not ready: an isolated agent accepts changes, and a full store must accept
@@ -94,7 +94,7 @@ func (a *Agent) markNotSynced(ctx context.Context, c *client.Client, err error) 
 		return err
 	}
 	if stats, statsErr := a.stats(ctx, c); statsErr == nil && checkSynced(stats) != nil {
-		return notSyncedRefusal{err}
+		return earlyRefusalError{err}
 	}
 	return err
 }

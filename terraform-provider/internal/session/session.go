@@ -378,7 +378,7 @@ func (a *Agent) once(ctx context.Context, fn func(context.Context, *client.Clien
 
 	cause := errors.Join(errs...)
 	if len(addrs) > 1 {
-		cause = addressErrors{addrs, errs}
+		cause = addressesError{addrs, errs}
 	}
 	return strings.Join(addrs, ", "), notSentError{unreachableError{cause}}
 }

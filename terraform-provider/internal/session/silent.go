@@ -33,13 +33,13 @@ func withTime(err error, took time.Duration) error {
 	return fmt.Errorf("%w (after %s)", err, took)
 }
 
-// addressErrors has the error of each of several addresses of agents.
-type addressErrors struct {
+// addressesError has the error of each of several addresses of agents.
+type addressesError struct {
 	addrs []string
 	errs  []error
 }
 
-func (e addressErrors) Error() string {
+func (e addressesError) Error() string {
 	var b strings.Builder
 	b.WriteString("no address has answered:")
 	for i, err := range e.errs {
@@ -48,4 +48,4 @@ func (e addressErrors) Error() string {
 	return b.String()
 }
 
-func (e addressErrors) Unwrap() []error { return e.errs }
+func (e addressesError) Unwrap() []error { return e.errs }
