@@ -111,10 +111,8 @@ type HandlerError struct{ command, result string }
 func (e *HandlerError) Error() string { return fmt.Sprintf("handler %q %s", e.command, e.result) }
 
 // AwaitHandlers waits until all handlers of a key have succeeded with what this agent sees of it. It
-// returns the first failure, or which handler has not finished when ctx ends. Handlers that have failed
-// before get another attempt at once.
+// returns the first failure, or which handler has not finished when ctx ends.
 func (s *Store) AwaitHandlers(ctx context.Context, key string) error {
-	s.handlers.Retry(key)
 	for {
 		changed := s.handlers.Changed()
 

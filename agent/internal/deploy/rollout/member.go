@@ -38,6 +38,10 @@ type member struct {
 	waitReportDue time.Time // when to report the present wait; zero if it is reported
 	waitsReported int       // the number of waits that were reported in this phase
 
+	// firstAttempt means that the handlers had not seen the candidate before this phase. It changes only
+	// while no work runs.
+	firstAttempt bool
+
 	// update and installed belong to the work while it runs.
 	installed time.Time // when the handlers last ended
 	update    *update.Update
@@ -284,6 +288,7 @@ func (w *member) enter(next decide.Report, r decide.Rollout) {
 	}
 	w.cfg.Log.Debug("next phase of a rollout", "key", w.plan.Key, "phase", next.Phase)
 
+	w.firstAttempt = next.HasCandidate() && !old.HasCandidate()
 	w.exposeValue(r)
 	w.startWork(false) // the phase is new, not restored
 }

@@ -197,8 +197,13 @@ func (m *Manager) reads(key string) bool {
 	return m.cfg.Entries.HasHandler(key) || m.cfg.HasTemplate(key)
 }
 
-// awaitApplied waits for the handlers and templates of the key.
+// awaitApplied waits for the handlers and templates of the key. Handlers that have failed in an
+// earlier phase get another attempt at once. In the first attempt, a failure is already the result:
+// a quick handler can end before this wait begins.
 func (w *member) awaitApplied(ctx context.Context) error {
+	if !w.firstAttempt {
+		w.cfg.Entries.RetryHandlers(w.plan.Key)
+	}
 	if err := w.cfg.Entries.AwaitHandlers(ctx, w.plan.Key); err != nil {
 		return err
 	}
