@@ -127,6 +127,7 @@ func (m *joinModel) reviewPeers(view membership.View, diags *diag.Diagnostics) {
 func (r *joinResource) joinAll(ctx context.Context, m *joinModel, peers []string, diags *diag.Diagnostics) []session.PeerResult {
 	answered := map[string]session.PeerResult{}
 	missing := map[string]string{} // the cause, by peer
+	hasCause := map[string]bool{}  // a round has had a result for the peer
 	for _, peer := range peers {
 		missing[peer] = session.ErrNotTried.Error()
 	}
@@ -139,11 +140,12 @@ func (r *joinResource) joinAll(ctx context.Context, m *joinModel, peers []string
 			case result.Err == nil:
 				answered[result.Peer] = result
 				delete(missing, result.Peer)
-			case cutShort(result) && missing[result.Peer] != session.ErrNotTried.Error():
+			case cutShort(result) && hasCause[result.Peer]:
 				// Keep the cause of an earlier round, which says more.
 			default:
 				missing[result.Peer] = result.Err.Error()
 			}
+			hasCause[result.Peer] = hasCause[result.Peer] || !errors.Is(result.Err, session.ErrNotTried)
 		}
 		if err != nil {
 			return false, err
