@@ -36,7 +36,8 @@ the load balancer in sync from then on. -timeout applies to each step.
 
   gossip-lbsync init haproxy -service web -listen :80
   gossip-lbsync init haproxy -service shop -host shop.example.com -cert /etc/ssl/shop.pem
-  gossip-lbsync init haproxy -service redis -listen 10.0.0.5:6379 -mode tcp`,
+  gossip-lbsync init haproxy -service redis -listen 10.0.0.5:6379 -mode tcp
+  gossip-lbsync init haproxy -service orders -listen 10.0.0.5:9000 -mode grpc`,
 	}, {
 		name:     "status",
 		flags:    strings.Fields("config format check"),

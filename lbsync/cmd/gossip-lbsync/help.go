@@ -33,7 +33,7 @@ var flagHelp = []struct{ name, value, text string }{
 	{"cert", "PATH", "certificate for -host: a folder of certbot, or a PEM file; adds HTTPS on\nport 443, and a redirect to it"},
 	{"cert-key", "FILE", "private key, if it is not in -cert"},
 	{"trusted-proxy", "CIDR", "keep the forwarding headers from this network; may be repeated"},
-	{"mode", "http|tcp", "protocol of the service; tcp requires HAProxy; default http"},
+	{"mode", "http|tcp|grpc", "protocol of the service; tcp and grpc (without TLS) require HAProxy;\ndefault http"},
 	{"remove", "", "remove what init wrote for the service, or only for its -host or -listen"},
 	{"name", "NAME", "name of the backend or upstream; default: that of the service"},
 	{"restart", "", "allow a restart of HAProxy, which closes the connections of other frontends"},

@@ -179,11 +179,20 @@ const (
 	ServersFileOnly = "file_only" // by reloads
 )
 
+// Modes of a backend.
+const (
+	ModeHTTP = "http"
+	ModeTCP  = "tcp"
+	// ModeGRPC is HAProxy's mode http without counts of responses. The status of a call is in a
+	// trailer, so HAProxy counts each failed call as a success.
+	ModeGRPC = "grpc"
+)
+
 // Backend is a backend of HAProxy.
 type Backend struct {
 	Name      string
 	Service   string   `hcl:"service" required:"true"`
-	Mode      string   `hcl:"mode" oneof:"http tcp"`
+	Mode      string   `hcl:"mode" oneof:"http tcp grpc"`
 	Balance   string   `hcl:"balance" as:"directive"`
 	Options   string   `hcl:"options" as:"directive"` // of each server line
 	Lines     []string `hcl:"lines"`
@@ -192,6 +201,14 @@ type Backend struct {
 	Probation bool     `hcl:"probation"`             // a server added at runtime gets traffic after its checks pass
 	// ConnectTimeout is for plain connections in this site; 0 leaves it to Lines and the main file.
 	ConnectTimeout time.Duration `hcl:"connect_timeout" range:"10ms 1m"`
+}
+
+// ProxyMode returns the mode in HAProxy's configuration.
+func (b Backend) ProxyMode() string {
+	if b.Mode == ModeGRPC {
+		return ModeHTTP
+	}
+	return b.Mode
 }
 
 // Sections of nginx that can include a file.

@@ -267,6 +267,7 @@ func TestFaults(t *testing.T) {
 		{"apply after", edit("min_servers = 2", "apply_after = \"1ms\""), ":33: apply_after is 1ms"},
 		{"drain too long", edit("  guard {", "  drain { timeout = \"48h\" }\n  guard {"), ":31: timeout is 48h0m0s"},
 		{"servers without runtime", edit(`mode    = "tcp"`, `servers = "named"`), ":59: servers = \"named\" needs the Runtime API"},
+		{"gRPC without HTTP/2", edit(`mode    = "tcp"`, `mode = "grpc"`), ":59: mode = \"grpc\" needs HTTP/2"},
 		{"slots without effect", edit(`mode    = "tcp"`, `slots = 3`), ":59: slots has no effect"},
 		{"turns without a group", edit(`min_interval = "2s"`, `at_once = 2`), ":55: at_once has no effect without group"},
 		{"second source", full + "source \"gossip\" {}\n", `:75: duplicate "source" block; the first is at line 4`},

@@ -185,7 +185,7 @@ func (cfg *Config) recordUse(s *Service) {
 func (t Target) passesTCP(service string) bool {
 	if t.HAProxy != nil {
 		return slices.ContainsFunc(t.HAProxy.Backends, func(b Backend) bool {
-			return b.Service == service && b.Mode == "tcp"
+			return b.Service == service && b.Mode == ModeTCP
 		})
 	}
 	return t.Nginx != nil && t.Nginx.Section == SectionStream && slices.Contains(t.Services, service)

@@ -198,7 +198,7 @@ func (t *targetDecoder) haproxy() {
 func (t *targetDecoder) backend(blk *hcl.Block, defaultServers string) Backend {
 	be := Backend{
 		Name:      blk.Labels[0],
-		Mode:      "http",
+		Mode:      ModeHTTP,
 		Balance:   "roundrobin",
 		Options:   "check",
 		Servers:   defaultServers,
@@ -216,6 +216,9 @@ func (t *targetDecoder) backend(blk *hcl.Block, defaultServers string) Backend {
 		}
 	}
 
+	if be.Mode == ModeGRPC && !strings.Contains(be.Options, "h2") {
+		b.fault("mode", "mode = %q needs HTTP/2 to the servers; add `proto h2` to options, as in: options = \"check proto h2\"", be.Mode)
+	}
 	if be.Servers != ServersFileOnly && defaultServers == ServersFileOnly {
 		b.fault("servers", "servers = %q needs the Runtime API; add: runtime { socket = \"...\" }", be.Servers)
 	}

@@ -330,7 +330,11 @@ func (a *Adapter) Lint() []string {
 	if a.cfg.HAProxy.Main == "" || err != nil {
 		return nil // the check reports it
 	}
-	return lint(conf.Parse(string(text)), a.cfg)
+	advice := lint(conf.Parse(string(text)), a.cfg)
+	if text := RetransmissionAdvice(os.DirFS("/"), a.cfg.HAProxy.Backends...); text != "" {
+		advice = append(advice, text)
+	}
+	return advice
 }
 
 var (

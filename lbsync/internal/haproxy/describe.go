@@ -55,7 +55,7 @@ func (a *Adapter) describe(be config.Backend, servers map[string]plan.Server) []
 			Found:    explainCheck(s.Found),
 			For:      s.Since,
 			Failing:  health(s) == adapter.Down && checkFailed(s.Found),
-			Counters: counters(s, usesSlots),
+			Counters: counters(be, s),
 			Slow:     a.slow(be, s),
 		})
 	}
@@ -89,14 +89,14 @@ func (a *Adapter) slow(be config.Backend, s plan.Server) bool {
 // counters converts the statistics of an HTTP server. HAProxy counts a retry on another server as a
 // redispatch, and with retry-on also as a retry, so Retried is the larger count and not the sum. If
 // the server is a slot, its counters include the members that had the slot before.
-func counters(s plan.Server, isSlot bool) adapter.Counters {
+func counters(be config.Backend, s plan.Server) adapter.Counters {
 	r := s.Requests
-	if !r.HTTP {
+	if !r.HTTP || be.Mode == config.ModeGRPC {
 		return adapter.Counters{}
 	}
 	return adapter.Counters{
 		ID:        s.Name,
-		Shared:    isSlot,
+		Shared:    be.Servers == config.ServersSlots,
 		Attempts:  r.Sessions - int64(s.Open),
 		Retried:   max(r.Retries, r.Redispatches),
 		Answered:  r.Responses,

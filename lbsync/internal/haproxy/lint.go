@@ -91,7 +91,7 @@ func (l *linter) reloads() {
 	idleClose := slices.ContainsFunc([]string{"defaults", "frontend", "listen"}, func(kind string) bool {
 		return len(l.lines(kind, "option", "idle-close-on-response")) > 0
 	})
-	hasHTTP := slices.ContainsFunc(l.cfg.HAProxy.Backends, func(b config.Backend) bool { return b.Mode == "http" })
+	hasHTTP := slices.ContainsFunc(l.cfg.HAProxy.Backends, func(b config.Backend) bool { return b.ProxyMode() == config.ModeHTTP })
 	if !idleClose && hasHTTP {
 		l.add("there is no `option idle-close-on-response` in defaults: a reload cuts clients that keep their connection")
 	}

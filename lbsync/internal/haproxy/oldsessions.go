@@ -48,7 +48,7 @@ func (o oldSessions) needsRecount() bool {
 
 // fenced returns the addresses of former primaries, at which a backend must have no sessions.
 func fenced(be config.Backend, pools adapter.Pools) []netip.AddrPort {
-	if be.Mode != "tcp" {
+	if be.Mode != config.ModeTCP {
 		return nil
 	}
 	return pools.Services[be.Service].Fenced

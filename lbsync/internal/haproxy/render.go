@@ -51,7 +51,7 @@ func (a *Adapter) renderBackends(pools adapter.Pools) []byte {
 func renderBackend(cfg config.Target, be config.Backend, set pool.Service, slots *slots) []byte {
 	var b bytes.Buffer
 	fmt.Fprintf(&b, "\nbackend %s\n", be.Name)
-	fmt.Fprintf(&b, "    mode %s\n", be.Mode)
+	fmt.Fprintf(&b, "    mode %s\n", be.ProxyMode())
 	fmt.Fprintf(&b, "    balance %s\n", be.Balance)
 
 	// If a server fails between two checks, the request is repeated on another one.
@@ -131,7 +131,7 @@ const slotWeight = 100
 // needsServerCookies reports whether each server needs its own value of the persistence cookie.
 func needsServerCookies(be config.Backend) bool {
 	cookie := backendOf(be).Directive("cookie")
-	hasStaticCookie := be.Mode == "http" && len(cookie) > 0 && !slices.Contains(cookie, "dynamic")
+	hasStaticCookie := be.ProxyMode() == config.ModeHTTP && len(cookie) > 0 && !slices.Contains(cookie, "dynamic")
 	return hasStaticCookie && !slices.Contains(strings.Fields(be.Options), "cookie")
 }
 

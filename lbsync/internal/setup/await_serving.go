@@ -44,8 +44,10 @@ func (r *run) checkServing(ctx context.Context) error {
 	}
 
 	switch {
-	case r.tcp:
+	case r.backendMode == modeTCP:
 		return checkStaysOpen(ctx, local(r.at))
+	case r.backendMode == modeGRPC:
+		return callGRPC(ctx, local(r.at).String())
 	case len(r.Hosts) == 0:
 		return r.checkAnswers(ctx, "")
 	}
@@ -154,13 +156,14 @@ func (r *run) checkSpeaksHTTP(ctx context.Context, s pool.Service) (err error) {
 			return nil
 		}
 	}
-	return fmt.Errorf("service %s does not answer HTTP (%w); for another protocol, use `init haproxy` with -mode tcp", s.Name, err)
+	return fmt.Errorf("service %s does not answer HTTP (%w); for another protocol, use `init haproxy` with -mode tcp or -mode grpc",
+		s.Name, err)
 }
 
 // remedy returns what to check if the load balancer reaches no server, although this process does.
 func (f facts) remedy() string {
 	general := "check that the service answers HTTP; see: gossip-lbsync status"
-	if f.Mode == modeTCP {
+	if f.Mode == modeTCP || f.Mode == modeGRPC {
 		general = "see: gossip-lbsync status"
 	}
 	if mode, _ := fs.ReadFile(f.files, "sys/fs/selinux/enforce"); strings.TrimSpace(string(mode)) != "1" {

@@ -41,31 +41,61 @@ func serviceBlock(name, mode string) string {
 //     a timeout below that fails every new connection.
 //   - "timeout queue" and "timeout check 0" keep the queue and the checks independent of that timeout.
 //   - downinter and rise end a probation in 0.2 s. fastinter would also mark servers as down sooner.
-func backendBlock(r Request, defaults conf.Section) (string, error) {
-	return backendBlockWith(r, defaults, "2s", 3)
+//   - "timeout tunnel" does not apply to the streams of gRPC, so these get "timeout server".
+func backendBlock(r Request, defaults conf.Section, keepalive []string) (string, error) {
+	return backendBlockWith(r, defaults, "2s", 3, keepalive)
+}
+
+// The keepalive of a backend for TCP or gRPC lets the kernel end sessions that wait for a dead host.
+// HAProxy keeps them when the server is removed. "on-marked-down shutdown-sessions" would also cut
+// working sessions, after a short outage, a stop of the agent, or a drain.
+var (
+	// timedKeepalive ends a session after a minute. An outage of 10 s loses at most two probes.
+	timedKeepalive = []string{"option srvtcpka", "srvtcpka-idle 30s", "srvtcpka-intvl 10s", "srvtcpka-cnt 3"}
+	// systemKeepalive is for HAProxy 2.2, which rejects the times.
+	systemKeepalive = []string{"option srvtcpka"}
+)
+
+// keepalivesOf returns each keepalive that init may have written for a mode.
+func keepalivesOf(mode string) [][]string {
+	switch mode {
+	case modeTCP:
+		return [][]string{timedKeepalive, systemKeepalive, nil} // none up to version 0.9.0
+	case modeGRPC:
+		return [][]string{timedKeepalive, systemKeepalive}
+	}
+	return [][]string{nil}
 }
 
 // backendBlockWith returns the backend block for the configuration of gossip-lbsync. connectTimeout
 // and retries are parameters, because versions of gossip have written different values. The block
 // has a default-server line (reset), which cancels the check options and the PROXY protocol that
 // its servers would inherit from HAProxy's defaults section.
-func backendBlockWith(r Request, defaults conf.Section, connectTimeout string, retries int) (string, error) {
+func backendBlockWith(r Request, defaults conf.Section, connectTimeout string, retries int, keepalive []string) (string, error) {
 	reset, err := resetChecks(r, defaults)
 	if err != nil {
 		return "", err
 	}
 	reset = append(reset, cancelInherited(defaults, proxyProtocol)...)
 
-	var mode, forward string
-	if r.Mode == modeTCP {
-		mode = "    mode    = \"tcp\"\n"
-	} else if defaults.Has("option", "forwardfor") { // inherited, it would add a second client address
-		forward = ` "option forwardfor if-none",`
+	var mode, proto, more string
+	if r.Mode == modeTCP || r.Mode == modeGRPC {
+		mode = fmt.Sprintf("    mode    = %q\n", r.Mode)
+	}
+	if r.Mode == modeGRPC {
+		proto = " proto h2"
+		more += ` "timeout server 1h",`
+	}
+	if r.Mode != modeTCP && defaults.Has("option", "forwardfor") { // inherited, it would add a second client address
+		more += ` "option forwardfor if-none",`
+	}
+	if len(keepalive) > 0 {
+		more += "\n      \"" + strings.Join(keepalive, `", "`) + `",`
 	}
 
 	return fmt.Sprintf(`  backend %q {
     service = %q
-%s    options = "check inter 2s downinter 200ms rise 1"
+%s    options = "check inter 2s downinter 200ms rise 1%s"
     connect_timeout = %q
     lines = [
       "retries %d", "retry-on conn-failure", "timeout queue 5s", "timeout check 0",
@@ -74,7 +104,7 @@ func backendBlockWith(r Request, defaults conf.Section, connectTimeout string, r
       "timeout tunnel 1h",%s
     ]
   }
-`, r.Name, r.Service, mode, connectTimeout, retries, strings.Join(reset, " "), forward), nil
+`, r.Name, r.Service, mode, proto, connectTimeout, retries, strings.Join(reset, " "), more), nil
 }
 
 // resetChecks returns the words of a line that cancels the inherited options of checks.

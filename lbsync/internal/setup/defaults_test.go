@@ -12,7 +12,7 @@ import (
 func TestManualHasDefaults(t *testing.T) {
 	t.Parallel()
 	r := Request{Name: "web", Service: "web"}
-	backend, _ := backendBlock(r, conf.Section{})
+	backend, _ := backendBlock(r, conf.Section{}, nil)
 	for name, servers := range map[string]string{"haproxy.md": backend, "nginx.md": upstreamBlock(r)} {
 		page, err := os.ReadFile("../../../docs/reference/lbsync/" + name)
 		for _, block := range []string{serviceBlock(r.Service, modeHTTP), servers} {

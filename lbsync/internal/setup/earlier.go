@@ -55,9 +55,9 @@ func renewedBackendBlock(r Request, reset []string) string {
 // shortTimeoutBackendBlock is the block of 0.6.0.
 func shortTimeoutBackendBlock(r Request, defaults conf.Section) (string, error) {
 	if conf.DefaultServer(defaults).TLS() {
-		return backendBlockWith(r, defaults, "2s", 20)
+		return backendBlockWith(r, defaults, "2s", 20, nil)
 	}
-	return backendBlockWith(r, defaults, "300ms", 20)
+	return backendBlockWith(r, defaults, "300ms", 20, nil)
 }
 
 // earlierServiceBlock is the block of 0.5.0 and 0.6.0, for both modes.

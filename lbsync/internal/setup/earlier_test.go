@@ -17,6 +17,9 @@ func TestBlocksWithShortTimeout(t *testing.T) {
 			h.edit(ownFile, "\"200ms\" }\n"+drain+"}", "\"200ms\" }\n}")
 			h.edit(ownFile, `connect_timeout = "2s"`, `connect_timeout = "`+timeout+`"`)
 			h.edit(ownFile, "retries 3", "retries 20")
+			if mode == modeTCP {
+				h.edit(ownFile, "      \"option srvtcpka\", "+keepaliveTimes+"\n", "")
+			}
 			before := maps.Clone(h.files)
 			if h.apply(Request{Mode: mode}); !maps.Equal(h.files, before) {
 				t.Errorf("the old command changes the files: %q", h.files)

@@ -77,7 +77,7 @@ func planHAProxy(f facts) (*plan, error) {
 		}
 	}
 
-	if h.tcp && slices.Contains(h.target.NeedMaster(), h.Service) {
+	if h.backendMode == modeTCP && slices.Contains(h.target.NeedMaster(), h.Service) {
 		h.warn("haproxy %s; %s", config.NoMasterText([]string{h.Service}), config.NoMasterRemedy)
 	}
 
@@ -103,9 +103,9 @@ func (h *haproxyPlanner) checkConfig(ctx context.Context, staged map[string]stri
 	return err
 }
 
-// haproxyKnows reports whether the installed HAProxy accepts an option in a frontend. It asks the
-// program, because its version does not show which options were backported.
-func haproxyKnows(ctx context.Context, limit time.Duration, option string) bool {
+// haproxyKnows reports whether the installed HAProxy accepts a line of a frontend or backend. It
+// asks the program, because its version does not show which keywords were backported.
+func haproxyKnows(ctx context.Context, limit time.Duration, line string) bool {
 	file, err := os.CreateTemp("", "gossip-lbsync-haproxy-*")
 	if err != nil {
 		return false
@@ -114,7 +114,7 @@ func haproxyKnows(ctx context.Context, limit time.Duration, option string) bool 
 		_ = file.Close()
 		_ = os.Remove(file.Name())
 	}()
-	fmt.Fprintf(file, "frontend test\n mode http\n bind 127.0.0.1:8080\n option %s\n", option)
+	fmt.Fprintf(file, "listen test\n mode http\n bind 127.0.0.1:8080\n %s\n", line)
 	_, err = command.Run(ctx, limit, []string{"haproxy", "-c", "-f", file.Name()})
 	return err == nil
 }
@@ -257,8 +257,22 @@ func (h *haproxyPlanner) newBackend(dest string) (string, error) {
 		}
 	}
 	defaults := h.inheritedDefaults(dest)
-	h.needsHTTP = h.Mode != modeTCP && !inherits(defaults, "ssl") && !inherits(defaults, "proto")
-	return backendBlock(h.Request, defaults)
+	withoutTLS := !inherits(defaults, "ssl")
+	switch h.Mode {
+	case modeGRPC:
+		h.needsGRPC = withoutTLS
+	case modeTCP:
+	default:
+		h.needsHTTP = withoutTLS && !inherits(defaults, "proto")
+		return backendBlock(h.Request, defaults, nil)
+	}
+
+	if !h.knowsLine(timedKeepalive[1]) {
+		h.warn("this haproxy cannot set the times of a keepalive, so idle sessions to a dead host end only after " +
+			"net.ipv4.tcp_keepalive_time; lower that with sysctl, or use HAProxy 2.4 or later")
+		return backendBlock(h.Request, defaults, systemKeepalive)
+	}
+	return backendBlock(h.Request, defaults, timedKeepalive)
 }
 
 // inheritedDefaults returns the defaults of the backends in a generated file.
@@ -288,16 +302,21 @@ func (h *haproxyPlanner) renewBackend() error {
 }
 
 // checkMode returns an error if an existing backend has another mode than the request requires.
+// It also warns of a setting of this host that does not suit the mode.
 func (h *haproxyPlanner) checkMode() error {
 	backends := h.target.HAProxy.Backends
 	i := slices.IndexFunc(backends, func(b config.Backend) bool { return b.Name == h.Name })
 	mode := backends[i].Mode
-	h.tcp = mode == modeTCP
+	h.backendMode = mode
 
 	otherMode := h.Mode != "" && h.Mode != mode
 	hasHTTPOptions := !h.onlyPort()
-	if otherMode || (h.tcp && hasHTTPOptions) {
+	if otherMode || (mode != modeHTTP && hasHTTPOptions) {
 		return fmt.Errorf("backend %s has the mode %s; first run init with -remove, or choose another name with -name", h.Name, mode)
+	}
+
+	if advice := haproxy.RetransmissionAdvice(h.files, backends[i]); advice != "" {
+		h.warn("%s", advice)
 	}
 	return nil
 }
@@ -326,11 +345,16 @@ func (h *haproxyPlanner) removeBackend() error {
 	defaults := h.inheritedDefaults(h.generated.path)
 	reset, _ := resetChecks(r, defaults) // after this error, init would not have written a block
 	forms := []string{earlierBackendBlock(r, reset), renewedBackendBlock(r, reset)}
+	for _, mode := range []string{modeHTTP, modeTCP, modeGRPC} {
+		r.Mode = mode
+		for _, keepalive := range keepalivesOf(mode) {
+			if block, err := backendBlock(r, defaults, keepalive); err == nil {
+				forms = append(forms, block)
+			}
+		}
+	}
 	for _, mode := range []string{modeHTTP, modeTCP} {
 		r.Mode = mode
-		if block, err := backendBlock(r, defaults); err == nil {
-			forms = append(forms, block)
-		}
 		if block, err := shortTimeoutBackendBlock(r, defaults); err == nil {
 			forms = append(forms, block)
 		}

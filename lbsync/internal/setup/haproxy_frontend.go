@@ -20,7 +20,7 @@ type frontend struct {
 	plain, tls    []netip.AddrPort
 	crtList       string // path of the file that has the certificate of each name
 	named         bool   // it routes by host names
-	tcp           bool
+	mode          string
 	tcplog        bool // in the place of an inherited httplog
 	idleClose     bool // it has the option idle-close-on-response
 	passesHeaders bool // forwarding headers of all clients pass
@@ -31,7 +31,7 @@ type frontend struct {
 const (
 	setHost = "set-var(txn.host)"
 	// idleClose keeps a reload from cutting clients that reuse their connection.
-	idleClose = "idle-close-on-response"
+	idleClose = "option idle-close-on-response"
 )
 
 // localBackend is the name of the backend for challenges and unknown names. No service can have it.
@@ -48,6 +48,14 @@ func (fe frontend) rule(host string) string {
 	return "use_backend " + r.backend + " if " + r.condition()
 }
 
+// mark returns the comment above the section.
+func (fe frontend) mark() string {
+	if fe.mode == modeGRPC {
+		return grpcMark
+	}
+	return markOf(fe.passesHeaders)
+}
+
 // text returns the section as init writes it, without edits of the user.
 func (fe frontend) text() string {
 	if fe.legacy {
@@ -56,8 +64,8 @@ func (fe frontend) text() string {
 
 	var b strings.Builder
 	line := func(format string, args ...any) { fmt.Fprintf(&b, "    "+format+"\n", args...) }
-	fmt.Fprintf(&b, "%s\nfrontend %s\n", markOf(fe.passesHeaders), fe.name)
-	if fe.tcp {
+	fmt.Fprintf(&b, "%s\nfrontend %s\n", fe.mark(), fe.name)
+	if fe.mode == modeTCP {
 		b.WriteString("    mode tcp\n" + bindLines(fe.plain, ""))
 		if fe.tcplog {
 			line("option tcplog")
@@ -69,8 +77,12 @@ func (fe frontend) text() string {
 	b.WriteString("    mode http\n")
 	b.WriteString(bindLines(fe.plain, ""))
 	b.WriteString(bindLines(fe.tls, " ssl crt-list "+fe.crtList+" alpn h2,http/1.1"))
+	// bind needs no "proto h2": HAProxy recognises HTTP/2 by its first bytes.
+	if fe.mode == modeGRPC {
+		line("timeout client 1h") // for idle streams
+	}
 	if fe.idleClose {
-		line("option %s", idleClose)
+		line(idleClose)
 	}
 	line("option forwardfor if-none")
 
@@ -164,7 +176,10 @@ func (f facts) frontends(main change) (all []frontend) {
 		fe := f.readFrontend(s)
 		fe.span = span{head - 1, s.Lines[len(s.Lines)-1].Number}
 		fe.passesHeaders = sameLine(lines[head-1], passingMark)
-		fe.legacy = !sameLine(lines[head-1], markOf(fe.passesHeaders))
+		if sameLine(lines[head-1], grpcMark) {
+			fe.mode = modeGRPC
+		}
+		fe.legacy = !sameLine(lines[head-1], fe.mark())
 		if fe.legacy {
 			unedited := fe.fallback != "" && len(main.edits(fe.span, fe.text())) == 0
 			if !unedited {
@@ -182,9 +197,12 @@ func (f facts) readFrontend(s conf.Section) frontend {
 	fe := frontend{
 		name:      s.Name,
 		named:     s.Has("http-request", setHost),
-		tcp:       s.Has("mode", modeTCP),
+		mode:      modeHTTP,
 		tcplog:    s.Has("option", "tcplog"),
-		idleClose: s.Has("option", idleClose),
+		idleClose: s.Has(strings.Fields(idleClose)...),
+	}
+	if s.Has("mode", modeTCP) {
+		fe.mode = modeTCP
 	}
 
 	for _, l := range s.Lines {

@@ -63,7 +63,7 @@ func (h *haproxyPlanner) addFrontend() error {
 		h.adaptFrontend(old, &next)
 	} else {
 		next.passesHeaders = next.mayPassHeaders()
-		next.idleClose = h.knowsOption(idleClose)
+		next.idleClose = h.knowsLine(idleClose)
 	}
 	if next.passesHeaders {
 		h.warnOfPassingHeaders(h.Name)
@@ -85,7 +85,7 @@ func (h *haproxyPlanner) addFrontend() error {
 // mayPassHeaders reports whether the frontend may hand the client's X-Forwarded-* headers on to the
 // service. Only an HTTP frontend without host names and trusted proxies may.
 func (fe frontend) mayPassHeaders() bool {
-	return fe.onlyPort() && !fe.tcp
+	return fe.onlyPort() && fe.mode == modeHTTP
 }
 
 // adaptFrontend adapts the settings of an existing frontend to its new routes in next. It warns the
@@ -99,7 +99,7 @@ func (h *haproxyPlanner) adaptFrontend(old frontend, next *frontend) {
 	}
 
 	if old.legacy { // a frontend of version 0.5.0 gets the current form
-		next.idleClose = h.knowsOption(idleClose)
+		next.idleClose = h.knowsLine(idleClose)
 		next.legacy = false
 	}
 }
@@ -132,7 +132,7 @@ func (h *haproxyPlanner) mainDefaults() conf.Section {
 // service can share it. Only HTTP services can share a frontend.
 func (h *haproxyPlanner) sharableFrontend() (frontend, bool) {
 	for _, fe := range h.frontends(h.main) {
-		if slices.Contains(fe.plain, h.at) && !fe.tcp && !h.tcp {
+		if slices.Contains(fe.plain, h.at) && fe.mode == modeHTTP && h.backendMode == modeHTTP {
 			return fe, true
 		}
 	}
@@ -142,7 +142,7 @@ func (h *haproxyPlanner) sharableFrontend() (frontend, bool) {
 // newFrontend returns a frontend for the requested address, with a free name and no routes. It
 // fails if another section has the port.
 func (h *haproxyPlanner) newFrontend(sections []conf.Section) (frontend, error) {
-	fe := frontend{plain: h.addresses(), tcp: h.tcp, tcplog: h.mainDefaults().Has("option", "httplog")}
+	fe := frontend{plain: h.addresses(), mode: h.backendMode, tcplog: h.mainDefaults().Has("option", "httplog")}
 	if s, ok := sectionBinding(sections, fe.plain); ok {
 		return fe, fmt.Errorf("%s %s of haproxy uses port %d already, and init cannot extend it; "+
 			"add the service there by hand, or choose another -listen", s.Kind, s.Name, h.at.Port())

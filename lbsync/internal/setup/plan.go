@@ -27,8 +27,8 @@ type facts struct {
 	http2       http2Form // of the installed nginx
 
 	tlsPort, certbotPort uint16
-	// knowsOption reports whether the installed HAProxy has an option of a frontend.
-	knowsOption func(name string) bool
+	// knowsLine reports whether the installed HAProxy accepts a line of a frontend or backend.
+	knowsLine func(line string) bool
 }
 
 func (f facts) isDir(path string) bool {
@@ -62,9 +62,11 @@ type plan struct {
 	front  front            // of the port, after the changes
 	tls    []netip.AddrPort // where it has HTTPS
 	newTLS []netip.AddrPort // those of tls that are new
-	tcp    bool             // the backend has that mode
+	// backendMode is that of HAProxy's backend, which the request need not name.
+	backendMode string
 
 	needsHTTP     bool // the backend is new, and sends plain HTTP
+	needsGRPC     bool // the same for gRPC
 	renewsBackend bool // the settings of an existing backend change
 	dropsTarget   bool // a removal takes its last backend
 

@@ -78,6 +78,7 @@ type planCase struct {
 	stopped bool
 	noIPv6  bool
 	version string // as "nginx -v" prints it
+	unknown string // a keyword that HAProxy rejects
 	files   files
 	want    files // a part of each file that changes
 	restart bool
@@ -104,7 +105,7 @@ func (c planCase) plan(t *testing.T, have files) (*plan, error) {
 	}
 	f := facts{Request: r, files: disk, unit: parseUnit(r.Unit, c.unit), ipv6: !c.noIPv6, cert: keyPair{r.Cert, r.Cert}, tlsPort: httpsPort, certbotPort: certbotPort}
 	f.http2 = http2FormOf(c.version)
-	f.knowsOption = func(string) bool { return true }
+	f.knowsLine = func(line string) bool { return c.unknown == "" || !strings.Contains(line, c.unknown) }
 	env, err := readEnvironment(disk, f.unit)
 	if err != nil {
 		t.Fatal(err)

@@ -16,8 +16,9 @@ import (
 )
 
 const (
-	modeHTTP  = "http"
-	modeTCP   = "tcp"
+	modeHTTP  = config.ModeHTTP
+	modeTCP   = config.ModeTCP
+	modeGRPC  = config.ModeGRPC
 	httpsPort = 443
 )
 
@@ -103,13 +104,14 @@ func (r *Request) Check() error {
 
 // checkProtocol returns an error if the flags for the mode and for HTTPS contradict other flags.
 func (r *Request) checkProtocol() error {
+	otherThanHTTP := r.Mode != "" && r.Mode != modeHTTP
 	switch {
-	case r.Mode != "" && r.Mode != modeHTTP && r.Mode != modeTCP:
-		return fmt.Errorf("-mode is %q; want http or tcp", r.Mode)
-	case r.Mode == modeTCP && r.Kind != config.KindHAProxy:
-		return errors.New("-mode tcp requires haproxy")
-	case r.Mode == modeTCP && !r.onlyPort():
-		return errors.New("-host, -cert and -trusted-proxy require HTTP, so they cannot be used with -mode tcp")
+	case otherThanHTTP && r.Mode != modeTCP && r.Mode != modeGRPC:
+		return fmt.Errorf("-mode is %q; want http, tcp or grpc", r.Mode)
+	case otherThanHTTP && r.Kind != config.KindHAProxy:
+		return fmt.Errorf("-mode %s requires haproxy", r.Mode)
+	case otherThanHTTP && !r.onlyPort():
+		return fmt.Errorf("-host, -cert and -trusted-proxy require HTTP, so they cannot be used with -mode %s", r.Mode)
 	case r.CertKey != "" && r.Cert == "":
 		return errors.New("-cert-key requires -cert")
 	case r.Cert != "" && r.at.Port() == httpsPort:

@@ -17,6 +17,9 @@ const (
 	// passingMark replaces frontMark where the forwarding headers of all clients pass. With frontMark,
 	// 0.6.0 would take that for an edit, and add names without protecting them.
 	passingMark = mark + " Forwarding headers pass. Later runs keep your edits."
+	// grpcMark replaces frontMark for gRPC. The lines of such a frontend could also be edits of one
+	// for HTTP.
+	grpcMark = mark + " For gRPC. Later runs keep your edits."
 
 	challengePath = "/.well-known/acme-challenge/"
 	// certbotPort is where "certbot --standalone" answers on loopback. It is below 1024, so that other

@@ -47,9 +47,9 @@ func (r *run) await(ctx context.Context, test func(context.Context) error) error
 }
 
 // planGenerated asks the agent for the servers, and plans the generated file if the backend is new
-// or gets new settings. It fails unless this host can reach an instance, which must answer HTTP if
-// the backend requires that. It retries for the settle time, so that an agent that has just joined
-// can learn of instances.
+// or gets new settings. It fails unless this host can reach an instance, which must answer HTTP or
+// gRPC if the backend requires that. It retries for the settle time, so that an agent that has just
+// joined can learn of instances.
 func (r *run) planGenerated(ctx context.Context) error {
 	cfg := *r.cfg
 	cfg.Targets = []config.Target{r.target}
@@ -80,6 +80,9 @@ func (r *run) planGenerated(ctx context.Context) error {
 		if notReady == nil {
 			if r.renewsBackend || !slices.Contains(r.backendNames(r.generated.old), r.Name) {
 				r.generated.next = outcome.New[0]
+			}
+			if r.needsGRPC {
+				return checkSpeaksGRPC(ctx, st.Service)
 			}
 			if r.needsHTTP {
 				return r.checkSpeaksHTTP(ctx, st.Service)

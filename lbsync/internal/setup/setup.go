@@ -145,7 +145,7 @@ func (r *run) makePlan(ctx context.Context) (err error) {
 	}
 
 	if r.Kind == config.KindHAProxy {
-		r.knowsOption = func(name string) bool { return haproxyKnows(ctx, r.Timeout, name) }
+		r.knowsLine = func(line string) bool { return haproxyKnows(ctx, r.Timeout, line) }
 		r.plan, err = planHAProxy(r.facts)
 	} else {
 		r.http2 = installedHTTP2(ctx, r.Timeout)
