@@ -28,7 +28,12 @@ func dnsSnippetCommand() *cli.Command {
 		Words:    dnssnippet.Kinds(),
 		Help: `Print configuration for the resolver of this host, so that it forwards the zone to the agent, or
 for HAProxy, so that it finds servers by DNS. The zone and the DNS address come from the running
-agent, unless you set the flags.`,
+agent, unless you set the flags.
+
+With -listen, HAProxy's configuration is complete, for programs on this host that call a service by
+HTTP. Append it to haproxy.cfg, once for each service, each with its own port:
+
+    gossip dns snippet haproxy -service api -listen 127.0.0.1:8080`,
 		Setup: func(c *cli.Env, fs *flag.FlagSet) cli.Action {
 			where := dnsTargetFlags(c, fs)
 			var keys cli.StringList
@@ -36,6 +41,7 @@ agent, unless you set the flags.`,
 			var others cli.StringList
 			fs.Var(&others, "also", "`IP:PORT`: DNS address of another agent, used if the first one is down; may be repeated")
 			service := fs.String("service", "web", "`NAME`: service for HAProxy's configuration (default web)")
+			listen := fs.String("listen", "", "`IP:PORT`: address at which HAProxy accepts HTTP requests for the service")
 
 			return func(ctx context.Context, args []string) error {
 				if len(args) != 1 {
@@ -52,7 +58,7 @@ agent, unless you set the flags.`,
 						"a resolver cannot look up its own servers", server)
 				}
 
-				params := dnssnippet.Params{Zone: zone, Addr: addr, Service: *service}
+				params := dnssnippet.Params{Zone: zone, Addr: addr, Service: *service, Listen: *listen}
 				for _, text := range others {
 					other, err := netip.ParseAddrPort(text)
 					if err != nil {

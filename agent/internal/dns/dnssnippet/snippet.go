@@ -20,6 +20,9 @@ type Params struct {
 	Others []netip.AddrPort
 	// Service is the service in HAProxy's configuration, as a DNS label.
 	Service string
+	// Listen is where HAProxy accepts HTTP requests for the service, as IP:PORT or :PORT. Without it,
+	// the user writes the frontend.
+	Listen string
 	// Anchor has the DS records of the zone: key tag, algorithm, digest type and digest. With them,
 	// resolvers validate the zone's signatures. Without them, they treat it as unsigned.
 	Anchor []string
@@ -56,12 +59,39 @@ func Render(kind string, p Params) (string, error) {
 		}
 	}
 
+	listen, err := parseListen(kind, p.Listen)
+	if err != nil {
+		return "", err
+	}
+
 	return writers[kind](values{
 		Params: p,
+		listen: listen,
 		name:   zone,
 		id:     strings.ReplaceAll(zone, ".", "-"),
 		addrs:  append([]netip.AddrPort{p.Addr}, p.Others...),
 	}), nil
+}
+
+// parseListen returns the address of Params.Listen, or the zero value for "". A port alone means all
+// IPv4 addresses, as in HAProxy.
+func parseListen(kind, text string) (netip.AddrPort, error) {
+	if text == "" {
+		return netip.AddrPort{}, nil
+	}
+	if kind != "haproxy" {
+		return netip.AddrPort{}, fmt.Errorf("-listen is only for haproxy, and not for %s", kind)
+	}
+
+	full := text
+	if strings.HasPrefix(text, ":") {
+		full = "0.0.0.0" + text
+	}
+	at, err := netip.ParseAddrPort(full)
+	if err != nil || at.Port() == 0 || at.Addr().Zone() != "" {
+		return netip.AddrPort{}, fmt.Errorf("-listen is %q; want IP:PORT, such as 127.0.0.1:8080", text)
+	}
+	return at, nil
 }
 
 // isLabel reports whether a text is a label without characters that could end a line or a quoted

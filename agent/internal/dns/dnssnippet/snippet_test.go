@@ -100,6 +100,41 @@ func TestAccepted(t *testing.T) {
 	}
 }
 
+// TestListen: HAProxy takes the snippets of several services in one file, without other sections, and
+// also after a defaults section for TCP.
+func TestListen(t *testing.T) {
+	t.Parallel()
+	program := lookup(t, "haproxy")
+	var all string
+	for _, c := range [][2]string{{"web", "127.0.0.1:8081"}, {"web", ":8082"}, {"api", "[::1]:8083"}, {"jobs", "172.17.0.1:8084"}} {
+		p := variants["-two"]
+		p.Service = c[0]
+		p.Listen = c[1]
+		text, err := Render("haproxy", p)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if !strings.Contains(text, "  mode http\n") || strings.Contains(text, "ip_nonlocal_bind") != (p.Service == "jobs") {
+			t.Errorf("for %s:\n%s", p.Listen, text)
+		}
+		all += text
+	}
+	withoutListen, err := Render("haproxy", variants[""])
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	for _, before := range []string{"", checkers["haproxy"].frame + withoutListen} {
+		file := filepath.Join(t.TempDir(), "haproxy.cfg")
+		if err := os.WriteFile(file, []byte("global\n  zero-warning\n"+before+all), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if out, err := exec.CommandContext(t.Context(), program, "-c", "-f", file).CombinedOutput(); err != nil {
+			t.Errorf("%v\n%s\n%s", err, out, before+all)
+		}
+	}
+}
+
 // lookup returns the path of a program, also in /usr/sbin. If it is missing, the test is skipped.
 func lookup(t *testing.T, program string) string {
 	t.Helper()
@@ -127,6 +162,11 @@ func TestRenderRefuses(t *testing.T) {
 		{"root", "bind", "the root", func(p *Params) { p.Zone = "." }},
 		{"zone", "bind", "not a DNS name", func(p *Params) { p.Zone = "a\"b" }},
 		{"service", "haproxy", "not a DNS label", func(p *Params) { p.Service = "a.b" }},
+		{"listen for a resolver", "bind", "only for haproxy", func(p *Params) { p.Listen = "127.0.0.1:80" }},
+		{"listen without a port", "haproxy", "want IP:PORT", func(p *Params) { p.Listen = "127.0.0.1" }},
+		{"listen on port 0", "haproxy", "want IP:PORT", func(p *Params) { p.Listen = ":0" }},
+		{"listen on a name", "haproxy", "want IP:PORT", func(p *Params) { p.Listen = "localhost:80" }},
+		{"listen with a zone", "haproxy", "want IP:PORT", func(p *Params) { p.Listen = "[::1%a\nb]:80" }},
 		{"address", "bind", "needs the address", func(p *Params) { p.Addr = netip.AddrPort{} }},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

@@ -13,9 +13,10 @@ import (
 // values are the prepared parameters.
 type values struct {
 	Params
-	name  string           // the zone without its last dot
-	id    string           // the same as one word
-	addrs []netip.AddrPort // of all agents
+	name   string           // the zone without its last dot
+	id     string           // the same as one word
+	addrs  []netip.AddrPort // of all agents
+	listen netip.AddrPort   // of HAProxy; zero without Params.Listen
 }
 
 // join formats the addresses of all agents and joins them.
@@ -94,9 +95,19 @@ const (
 )
 
 // haproxy returns a resolvers section for the agents, and a backend that follows the SRV records.
+// With an address to listen on, that is a listen section, which needs no defaults. Both names then
+// have the service and the port, because HAProxy rejects a second section of the same name.
 func haproxy(v values) string {
+	resolvers := v.id
+	heading := "backend " + v.Service + "\n"
+	if v.listen.IsValid() {
+		name := fmt.Sprintf("%s-%d", v.Service, v.listen.Port())
+		resolvers += "-" + name
+		heading = haproxyListen(name, v.listen)
+	}
+
 	var b strings.Builder
-	fmt.Fprintf(&b, "# haproxy.cfg; then: systemctl reload haproxy\nresolvers %s\n", v.id)
+	fmt.Fprintf(&b, "# haproxy.cfg; then: systemctl reload haproxy\nresolvers %s\n", resolvers)
 	for i, a := range v.addrs {
 		fmt.Fprintf(&b, "  nameserver agent%d %s\n", i+1, a)
 	}
@@ -111,16 +122,37 @@ func haproxy(v values) string {
   hold timeout 30s
 `)
 
+	b.WriteString("\n" + heading)
 	// A drain lasts 1 s by default, so HAProxy still has a server when that stops. A shorter timeout
 	// fails on a full link.
-	fmt.Fprintf(&b, "\nbackend %s\n", v.Service)
 	b.WriteString(`  # If a server has stopped or is silent, send the request to another one.
   option redispatch 1
   timeout connect 2s
 `)
 	fmt.Fprintf(&b, "  # HAProxy uses at most %d servers. allow-dup-ip allows several instances on one host.\n", haproxySlots)
 	fmt.Fprintf(&b, "  server-template %[1]s %[2]d _%[1]s._tcp.service.%[3]s resolvers %[4]s "+
-		"resolve-prefer ipv4 resolve-opts allow-dup-ip init-addr none check\n", v.Service, haproxySlots, v.name, v.id)
+		"resolve-prefer ipv4 resolve-opts allow-dup-ip init-addr none check\n", v.Service, haproxySlots, v.name, resolvers)
+	return b.String()
+}
+
+// haproxyListen returns the first lines of a listen section for HTTP. Its timeouts for clients and
+// servers are those of Debian's haproxy.cfg.
+func haproxyListen(name string, at netip.AddrPort) string {
+	var b strings.Builder
+	fmt.Fprintf(&b, "# Give the units of calling programs After=haproxy.service, so that they stop before HAProxy.\n"+
+		"listen %s\n", name)
+	if !at.Addr().IsLoopback() && !at.Addr().IsUnspecified() {
+		b.WriteString("  # If this address appears late in a boot, as that of Docker's bridge does, HAProxy needs\n" +
+			"  # the sysctl net.ipv4.ip_nonlocal_bind = 1, or net.ipv6.ip_nonlocal_bind = 1.\n")
+	}
+	fmt.Fprintf(&b, "  bind %s:%d\n", at.Addr(), at.Port())
+	b.WriteString(`  mode http
+  balance roundrobin
+  timeout client 50s
+  timeout server 50s
+  timeout tunnel 1h
+  retries 3
+`)
 	return b.String()
 }
 
