@@ -258,21 +258,22 @@ func (h *haproxyPlanner) newBackend(dest string) (string, error) {
 	}
 	defaults := h.inheritedDefaults(dest)
 	withoutTLS := !inherits(defaults, "ssl")
-	switch h.Mode {
-	case modeGRPC:
-		h.needsGRPC = withoutTLS
-	case modeTCP:
-	default:
-		h.needsHTTP = withoutTLS && !inherits(defaults, "proto")
-		return backendBlock(h.Request, defaults, nil)
+	if h.Mode == modeTCP || h.Mode == modeGRPC {
+		h.needsGRPC = h.Mode == modeGRPC && withoutTLS
+		return backendBlock(h.Request, defaults, h.keepalive())
 	}
+	h.needsHTTP = withoutTLS && !inherits(defaults, "proto")
+	return backendBlock(h.Request, defaults, nil)
+}
 
-	if !h.knowsLine(timedKeepalive[1]) {
-		h.warn("this haproxy cannot set the times of a keepalive, so idle sessions to a dead host end only after " +
-			"net.ipv4.tcp_keepalive_time; lower that with sysctl, or use HAProxy 2.4 or later")
-		return backendBlock(h.Request, defaults, systemKeepalive)
+// keepalive returns the lines of the keepalive that the installed HAProxy accepts.
+func (h *haproxyPlanner) keepalive() []string {
+	if h.knowsLine("srvtcpka-idle 30s") {
+		return timedKeepalive
 	}
-	return backendBlock(h.Request, defaults, timedKeepalive)
+	h.warn("this haproxy cannot set the times of a keepalive, so idle sessions to a dead host end only after " +
+		"net.ipv4.tcp_keepalive_time; lower that with sysctl, or use HAProxy 2.4 or later")
+	return systemKeepalive
 }
 
 // inheritedDefaults returns the defaults of the backends in a generated file.

@@ -47,7 +47,7 @@ func TestModeGRPC(t *testing.T) {
 	}
 }
 
-// The timeout that marks a frontend for gRPC is also a usual edit of one for HTTP.
+// The timeout of a frontend for gRPC is also a usual edit of one for HTTP.
 func TestHTTPFrontendWithLongTimeout(t *testing.T) {
 	t.Parallel()
 	h := history{t, "haproxy", files{mainFile: debianMain}}
