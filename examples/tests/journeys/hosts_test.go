@@ -101,12 +101,17 @@ func (c *cluster) tryFor(limit time.Duration, host, script, want string) (string
 	if c.guide.hasRecipe(script) {
 		script = withoutGroup + script
 	}
-	script = "set -eo pipefail\n" + strings.ReplaceAll(script, "amd64", runtime.GOARCH)
-	out, err := expect(exec.CommandContext(ctx, hostsScript, "on", c.dir, host, script), want)
+	out, err := expect(c.command(ctx, host, script), want)
 	if err == nil && want != "" {
 		c.printed = append(c.printed, want)
 	}
 	return out, err
+}
+
+// command returns a command that runs a script on a host, and stops at its first error.
+func (c *cluster) command(ctx context.Context, host, script string) *exec.Cmd {
+	script = "set -eo pipefail\n" + strings.ReplaceAll(script, "amd64", runtime.GOARCH)
+	return exec.CommandContext(ctx, hostsScript, "on", c.dir, host, script)
 }
 
 // run runs a script once, and returns its output.

@@ -93,7 +93,12 @@ func (c *cluster) startLoadEvery(interval time.Duration, urls ...string) *load {
 
 func (c *cluster) startLoadOn(host string, interval time.Duration, urls ...string) *load {
 	c.Helper()
-	cmd := exec.Command(hostsScript, append([]string{"on", c.dir, host, "traffic", "load", interval.String()}, urls...)...)
+	return c.startLoadOf(exec.Command(hostsScript, append([]string{"on", c.dir, host, "traffic", "load", interval.String()}, urls...)...))
+}
+
+// startLoadOf starts a client that prints its results as "traffic load" does.
+func (c *cluster) startLoadOf(cmd *exec.Cmd) *load {
+	c.Helper()
 	stdin, err := cmd.StdinPipe()
 	check(c.T, err)
 	stdout, err := cmd.StdoutPipe()

@@ -54,12 +54,15 @@ func packages(t *testing.T) string {
 	return dir
 }
 
-var buildTraffic = sync.OnceValue(func() error {
-	cmd := exec.Command("go", "build", "-trimpath", "-o", workDir, "./traffic")
+var buildTraffic = sync.OnceValue(func() error { return buildProgram("./traffic") })
+
+// buildProgram builds a program for the hosts into workDir.
+func buildProgram(pkg string) error {
+	cmd := exec.Command("go", "build", "-trimpath", "-o", workDir, pkg)
 	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
 	_, err := expect(cmd, "")
 	return err
-})
+}
 
 // earlierRelease returns a folder with a release of .ci/releases. It builds its commit once.
 func earlierRelease(t *testing.T, version string) string {

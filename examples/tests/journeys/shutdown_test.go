@@ -16,15 +16,15 @@ printf '[Unit]\nAfter=multi-user.target\n[Service]\nExecStartPre=sleep 2\n' | su
 sudo systemctl daemon-reload`
 
 // machines is machine for several hosts at the same time.
-func (j *journey) machines(action string, hosts ...string) {
-	j.Helper()
+func (c *cluster) machines(action string, hosts ...string) {
+	c.Helper()
 	errs := make([]error, len(hosts))
 	var running sync.WaitGroup
 	for i, host := range hosts {
-		running.Go(func() { _, errs[i] = expect(exec.Command(hostsScript, action, j.dir, host), "") })
+		running.Go(func() { _, errs[i] = expect(exec.Command(hostsScript, action, c.dir, host), "") })
 	}
 	running.Wait()
-	check(j.T, errors.Join(errs...))
+	check(c.T, errors.Join(errs...))
 }
 
 func (j *journey) powerOff(hosts ...string) {
