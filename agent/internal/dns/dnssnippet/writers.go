@@ -128,6 +128,8 @@ func haproxy(v values) string {
 	b.WriteString(`  # If a server has stopped or is silent, send the request to another one.
   option redispatch 1
   timeout connect 2s
+  # Otherwise those 2 s also limit the wait for a server that has reached its maxconn.
+  timeout queue 1m
 `)
 	fmt.Fprintf(&b, "  # HAProxy uses at most %d servers. allow-dup-ip allows several instances on one host.\n", haproxySlots)
 	fmt.Fprintf(&b, "  server-template %[1]s %[2]d _%[1]s._tcp.service.%[3]s resolvers %[4]s "+
