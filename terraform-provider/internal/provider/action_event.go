@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/terraform-plugin-framework/path"
 	"github.com/hashicorp/terraform-plugin-framework/types"
 
+	"github.com/gossip/gossip/terraform-provider/internal/session"
 	"github.com/gossip/gossip/terraform-provider/internal/validate"
 )
 
@@ -59,7 +60,7 @@ func (m *eventActionModel) invoke(ctx context.Context, sh *shared, progress func
 		wait = &receiptsModel{Timeout: m.WaitTimeout}
 	}
 	timeout := objectDuration(m.Timeouts, "invoke", defaultEventTimeout)
-	if err := sh.admitWithin(ctx, timeout+wait.limit(), diags); err != nil {
+	if err := sh.admitWithin(ctx, timeout+wait.limit(), session.NeedMembers, diags); err != nil {
 		addError(diags, fmt.Sprintf("The event %q could not be fired", event.Name), err)
 		return
 	}

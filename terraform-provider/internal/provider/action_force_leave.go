@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/terraform-plugin-framework/types"
 
 	"github.com/gossip/gossip/terraform-provider/internal/membership"
+	"github.com/gossip/gossip/terraform-provider/internal/session"
 )
 
 const defaultForceLeaveTimeout = time.Minute
@@ -47,7 +48,7 @@ func (m *forceLeaveModel) invoke(ctx context.Context, sh *shared, _ func(string)
 	defer cancel()
 	name := m.Name.ValueString()
 	var before membership.View
-	err := sh.admit(ctx, diags)
+	err := sh.admit(ctx, session.NeedMembers, diags)
 	if err == nil {
 		before, err = sh.agent.View(ctx)
 	}

@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/terraform-plugin-framework/diag"
+
+	"github.com/gossip/gossip/terraform-provider/internal/session"
 )
 
 // This file has what precedes each use of the cluster: the wait for an agent that still boots, and
@@ -19,22 +21,23 @@ import (
 
 // admit waits until the agent has reached its cluster, and warns if it is alone. Call it only before
 // the first change: a later wait would hide that the change has missed the cluster.
-func (sh *shared) admit(ctx context.Context, diags *diag.Diagnostics) error {
-	lone, err := sh.agent.AwaitSynced(ctx)
+func (sh *shared) admit(ctx context.Context, need session.Need, diags *diag.Diagnostics) error {
+	lone, err := sh.agent.AwaitSynced(ctx, need)
 	warnIfLone(diags, lone && err == nil)
 	return err
 }
 
 // admitWithin is admit for a change whose steps have their own timeouts.
-func (sh *shared) admitWithin(ctx context.Context, timeout time.Duration, diags *diag.Diagnostics) error {
+func (sh *shared) admitWithin(ctx context.Context, timeout time.Duration, need session.Need, diags *diag.Diagnostics) error {
 	ctx, cancel := operation(ctx, timeout)
 	defer cancel()
-	return sh.admit(ctx, diags)
+	return sh.admit(ctx, need, diags)
 }
 
-// admitDestroy is admit without the warning.
+// admitDestroy is admit without the warning, for a deletion in the store. Other destroys do not wait:
+// the other members may be gone for good.
 func (sh *shared) admitDestroy(ctx context.Context) error {
-	_, err := sh.agent.AwaitSynced(ctx)
+	_, err := sh.agent.AwaitSynced(ctx, session.NeedEntries)
 	return err
 }
 

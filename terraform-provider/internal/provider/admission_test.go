@@ -300,3 +300,49 @@ func TestNoWaitAfterTheFirstChange(t *testing.T) {
 		t.Errorf("the change was sent %d times", n)
 	}
 }
+
+// A block must not wait for what it, or a later block of the plan, provides.
+func TestKeysRepairAnAgentThatItsSeedRefuses(t *testing.T) {
+	t.Parallel()
+	seed := agenttest.Start(t, "seed", func(cfg *agent.Config) { cfg.KeyringFile = agenttest.KeyringFile(t, numberedKey(1)) })
+	a := startWithKey(t, "n1", seededBy(seed.GossipAddr()))
+
+	const soon = `"timeouts": {"create": "20s"}`
+	newCore(t, "gossip_key", a.RPCAddr()).applies(toCreate, fields(keyOf(numberedKey(1), "1"), soon))
+	newCore(t, "gossip_primary_key", a.RPCAddr()).applies(toCreate, fields(primaryOf(t, numberedKey(1)), soon))
+	newCore(t, "gossip_join", a.RPCAddr()).applies(toCreate, fmt.Sprintf(`"peers": [%q]`, seed.GossipAddr()))
+	agenttest.WaitMembers(t, a, 2, api.StatusAlive)
+}
+
+// Before gossip_cluster has run, an event can reach the members, but an entry has no store.
+func TestWaitForFounding(t *testing.T) {
+	t.Parallel()
+	for _, tt := range []struct {
+		kind, members string
+		waits         bool
+	}{{"gossip_event", "2", false}, {"gossip_event", "1", true}, {"gossip_entry", "2", true}} {
+		a := newFakeAgent(t, "n1", "")
+		a.SetStat("view", "synced", "false")
+		a.SetStat(api.StatsWaits, "founding", "it was invited")
+		a.SetStat("serf", "members", tt.members)
+
+		c := newCore(t, tt.kind, a.Addr())
+		errs := c.applyPlan(c.plans(toCreate, fields(clusterResources(t)[tt.kind], `"timeouts": {"create": "2s"}`)))
+		if strings.Contains(errs, "waits for founding") != tt.waits || (errs != "") != tt.waits {
+			t.Errorf("%+v: the errors are %q", tt, errs)
+		}
+	}
+}
+
+// The last host of a cluster waits for its seeds after a restart, and must still be destroyed.
+func TestEventOfADestroyDoesNotWait(t *testing.T) {
+	t.Parallel()
+	a := newFakeAgent(t, "n1", "")
+	c := newCore(t, "gossip_event", a.Addr())
+	c.applies(toCreate, `"name": "deploy", "on_destroy": {"name": "retire"}, "timeouts": {"delete": "2s"}`)
+
+	a.SetStat("view", "synced", "false")
+	if errs := c.apply(nil); errs != "" || a.Calls(api.CommandEvent) != 2 {
+		t.Errorf("%d events were sent, and the errors are %q", a.Calls(api.CommandEvent), errs)
+	}
+}

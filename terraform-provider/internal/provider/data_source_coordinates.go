@@ -18,6 +18,7 @@ import (
 	"github.com/hashicorp/terraform-plugin-framework/types"
 
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/terraform-provider/internal/session"
 )
 
 type coordinatesModel struct {
@@ -60,7 +61,7 @@ func newCoordinatesDataSource() datasource.DataSource {
 // fetch estimates the round-trip time from one node, by default the agent, to each of the nodes, by
 // default all alive members.
 func (m *coordinatesModel) fetch(ctx context.Context, sh *shared, diags *diag.Diagnostics) {
-	if err := sh.admit(ctx, diags); err != nil {
+	if err := sh.admit(ctx, session.NeedMembers, diags); err != nil {
 		addError(diags, "The coordinates could not be read", err)
 		return
 	}

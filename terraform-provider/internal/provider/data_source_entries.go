@@ -9,6 +9,8 @@ import (
 	"github.com/hashicorp/terraform-plugin-framework/diag"
 	"github.com/hashicorp/terraform-plugin-framework/resource/schema"
 	"github.com/hashicorp/terraform-plugin-framework/types"
+
+	"github.com/gossip/gossip/terraform-provider/internal/session"
 )
 
 type entriesModel struct {
@@ -49,7 +51,7 @@ func newEntriesDataSource() datasource.DataSource {
 // fetch reads the entries with the prefix. It applies guard, because an isolated agent may lack
 // entries.
 func (m *entriesModel) fetch(ctx context.Context, sh *shared, diags *diag.Diagnostics) {
-	if err := sh.admit(ctx, diags); err != nil {
+	if err := sh.admit(ctx, session.NeedEntries, diags); err != nil {
 		addError(diags, "The entries could not be read", err)
 		return
 	}

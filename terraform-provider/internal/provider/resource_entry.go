@@ -247,7 +247,7 @@ func (r *entryResource) apply(
 		return
 	}
 
-	if err := r.admitWithin(ctx, timeout, diags); err != nil {
+	if err := r.admitWithin(ctx, timeout, session.NeedEntries, diags); err != nil {
 		addError(diags, "The entry could not be written", err)
 		return
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/hashicorp/terraform-plugin-framework/types"
 
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/terraform-provider/internal/session"
 	"github.com/gossip/gossip/terraform-provider/internal/validate"
 )
 
@@ -196,7 +197,7 @@ func (r *eventResource) Create(ctx context.Context, req resource.CreateRequest, 
 	if gate != nil {
 		patience += duration(gate.Timeout, defaultGateTimeout)
 	}
-	if err := r.admitWithin(ctx, patience, &resp.Diagnostics); err != nil {
+	if err := r.admitWithin(ctx, patience, session.NeedMembers, &resp.Diagnostics); err != nil {
 		addError(&resp.Diagnostics, fmt.Sprintf("The event %q could not be fired", event.Name), err)
 		return
 	}
@@ -294,14 +295,7 @@ func (r *eventResource) Delete(ctx context.Context, req resource.DeleteRequest, 
 		secret: !state.PayloadWOVersion.IsNull(),
 		diags:  &resp.Diagnostics,
 	}
-	timeout := objectDuration(state.Timeouts, "delete", defaultEventTimeout)
-	waiting, cancel := operation(ctx, timeout)
-	defer cancel()
-	err := r.admitDestroy(waiting)
-	if err == nil {
-		_, err = r.fireAndWarn(ctx, timeout, event)
-	}
-	if err != nil {
+	if _, err := r.fireAndWarn(ctx, objectDuration(state.Timeouts, "delete", defaultEventTimeout), event); err != nil {
 		resp.Diagnostics.AddError(fmt.Sprintf("The event %q of on_destroy could not be fired", last.Name.ValueString()), explain(err)+
 			"\n\nTo skip the event, remove `on_destroy` and apply, or remove the resource from "+
 			"the state with `terraform state rm`.")

@@ -184,7 +184,7 @@ func (r *externalServiceResource) register(
 
 	ctx, cancel := operation(ctx, objectDuration(plan.Timeouts, operationName, defaultExternalTimeout))
 	defer cancel()
-	if err := r.admit(ctx, diags); err != nil {
+	if err := r.admit(ctx, session.NeedEntries, diags); err != nil {
 		addError(diags, "The external service could not be registered", err)
 		return
 	}

@@ -223,7 +223,7 @@ func (r *keyResource) Create(ctx context.Context, req resource.CreateRequest, re
 
 	ctx, cancel := operation(ctx, objectDuration(plan.Timeouts, "create", defaultKeyTimeout))
 	defer cancel()
-	if err := r.admit(ctx, &resp.Diagnostics); err != nil {
+	if err := r.admit(ctx, session.NeedKeyring, &resp.Diagnostics); err != nil {
 		addError(&resp.Diagnostics, "The key could not be installed on all nodes", err)
 		return
 	}
@@ -378,7 +378,7 @@ func (r *keyResource) Update(ctx context.Context, req resource.UpdateRequest, re
 	if renew || repair {
 		ctx, cancel := operation(ctx, objectDuration(plan.Timeouts, "update", defaultKeyTimeout))
 		defer cancel()
-		if err := r.admit(ctx, &resp.Diagnostics); err != nil {
+		if err := r.admit(ctx, session.NeedKeyring, &resp.Diagnostics); err != nil {
 			addError(&resp.Diagnostics, "The key could not be installed on all nodes", err)
 			return
 		}
@@ -419,9 +419,6 @@ func (r *keyResource) Delete(ctx context.Context, req resource.DeleteRequest, re
 	defer cancel()
 	force := known(state.RequireAll) && !state.RequireAll.ValueBool()
 	err := state.object(r.agent).Release(ctx, func() error {
-		if err := r.admitDestroy(ctx); err != nil {
-			return err
-		}
 		risks, err := r.agent.RemoveKey(ctx, state.KeyID.ValueString(), force)
 		warnRisks(risks, &resp.Diagnostics)
 		return err

@@ -15,6 +15,8 @@ import (
 	"github.com/hashicorp/terraform-plugin-framework/resource/schema"
 	"github.com/hashicorp/terraform-plugin-framework/schema/validator"
 	"github.com/hashicorp/terraform-plugin-framework/types"
+
+	"github.com/gossip/gossip/terraform-provider/internal/session"
 )
 
 const maxRelayFactor = 255
@@ -76,7 +78,7 @@ func (r *queryResource) Create(ctx context.Context, req resource.CreateRequest, 
 	query.RelayFactor = uint8(plan.RelayFactor.ValueInt64()) //nolint:gosec // a validator limits it
 	ctx, cancel := operation(ctx, objectDuration(plan.Timeouts, "create", plan.defaultTimeout()))
 	defer cancel()
-	if err := r.admit(ctx, &resp.Diagnostics); err != nil {
+	if err := r.admit(ctx, session.NeedMembers, &resp.Diagnostics); err != nil {
 		addError(&resp.Diagnostics, fmt.Sprintf("The query %q failed", query.Name), err)
 		return
 	}

@@ -181,7 +181,7 @@ func selectFrom(
 
 	// Without refuse_isolated, the list of an agent that still boots is accepted.
 	if guard.RefuseIsolated && session.MayWait(ctx) {
-		if _, err := agent.AwaitSynced(ctx); err != nil {
+		if _, err := agent.AwaitSynced(ctx, session.NeedEntries); err != nil {
 			return last, nil, err
 		}
 	}

@@ -26,6 +26,29 @@ type earlyRefusalError struct{ error }
 
 func (e earlyRefusalError) Unwrap() error { return e.error }
 
+// Need is what an operation requires of the agent. It must not wait for more, because the plan itself
+// may provide the rest only later.
+type Need int
+
+const (
+	// NeedEntries is for operations that use the store.
+	NeedEntries Need = iota
+	// NeedMembers is for operations that only reach members. These can precede gossip_cluster.
+	NeedMembers
+	// NeedKeyring is NeedMembers for keys. These can give an agent the key that its seed demands.
+	NeedKeyring
+)
+
+// metBy reports whether an agent that is not synced has all that is needed.
+func (n Need) metBy(stats api.Stats) bool {
+	waits := stats[api.StatsWaits]
+	if n == NeedKeyring && waits["acceptance"] != "" {
+		return true
+	}
+	lacksOnlyStore := len(waits) == 1 && waits["founding"] != "" && stats["serf"]["members"] != "1"
+	return n != NeedEntries && lacksOnlyStore
+}
+
 // checkSynced returns a notSyncedError for an agent that still boots or joins. It ignores the other
 // reasons why an agent is not ready: an isolated agent accepts changes, and a full store must accept
 // deletions.
@@ -54,10 +77,10 @@ func isLone(stats api.Stats) bool {
 	return stats["serf"]["members"] == "1" && stats["serf"]["encrypted"] != "true"
 }
 
-// AwaitSynced waits until the agent has the members and entries of its cluster, and reports whether
-// it is alone. It waits only in a context of [RetryUntilDeadline]. In any other, it leaves the
-// refusal to the request that follows.
-func (a *Agent) AwaitSynced(ctx context.Context) (lone bool, err error) {
+// AwaitSynced waits until the agent has the members and entries of its cluster, as far as they are
+// needed, and reports whether it is alone. It waits only in a context of [RetryUntilDeadline]. In any
+// other, it leaves the refusal to the request that follows.
+func (a *Agent) AwaitSynced(ctx context.Context, need Need) (lone bool, err error) {
 	var logged error
 	err = a.read(ctx, "reach the cluster", func(ctx context.Context, c *client.Client) error {
 		stats, err := a.stats(ctx, c)
@@ -67,7 +90,7 @@ func (a *Agent) AwaitSynced(ctx context.Context) (lone bool, err error) {
 
 		lone = isLone(stats)
 		cause := checkSynced(stats)
-		if cause == nil || !MayWait(ctx) {
+		if cause == nil || need.metBy(stats) || !MayWait(ctx) {
 			return nil
 		}
 		if !errors.Is(cause, logged) {
