@@ -1,7 +1,7 @@
 """An instance of the services web and api. Each request gets the name of the host.
 
-POST /break makes these two fail, and also db and cache, which are PostgreSQL and Redis. POST /repair
-ends that. /health?SERVICE is the check of a service.
+POST /break makes these two fail, and also db and cache, which are PostgreSQL and Redis.
+POST /repair ends that. /health?SERVICE is the check of a service.
 """
 
 import concurrent.futures
