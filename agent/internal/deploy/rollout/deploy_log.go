@@ -65,6 +65,9 @@ func (m *Manager) answerLog(r decide.Rollout) logAnswer {
 	defer m.mu.Unlock()
 	last := m.logs[plan.Key]
 	if last.id == plan.ID {
+		if last.Error != "" {
+			delete(m.logs, plan.Key) // the next question asks the installer again
+		}
 		return last
 	}
 	if !last.Pending {

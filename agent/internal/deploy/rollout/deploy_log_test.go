@@ -4,7 +4,9 @@ import (
 	"bufio"
 	"context"
 	"encoding/json"
+	"errors"
 	"net"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 
@@ -48,6 +50,40 @@ func TestCachedLogIsForOneKeyAndRollout(t *testing.T) {
 			if got, want := m.answerLog(failed), step.service+" "+step.id; got.Text != want {
 				t.Errorf("got %+v, want the log %q", got, want)
 			}
+		}
+	})
+}
+
+func TestFailedFetchOfALogIsNotCached(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		group := life.New(t.Context())
+		defer func() { _ = group.Stop(context.Background()) }()
+		var running atomic.Bool
+		dial := func(ctx context.Context, name string) (net.Conn, error) {
+			if !running.Load() {
+				return nil, errors.New("the installer does not run")
+			}
+			return logEcho(ctx, name)
+		}
+		m := &Manager{cfg: Config{Self: "a", Installs: follow.New(group, dial)}, life: group, logs: map[string]logAnswer{}}
+		m.cfg.Installs.Follow([]string{"web"})
+		failed := decide.Rollout{
+			Plan:    &decide.Plan{ID: "1", Key: api.DeployKey("web"), Options: api.RolloutOptions{Service: "web", Deploy: true}},
+			Reports: map[string]decide.Report{"a": {ID: "1", Error: "it has crashed"}},
+		}
+		fetch := func() logAnswer {
+			m.answerLog(failed)
+			synctest.Wait()
+			return m.answerLog(failed)
+		}
+
+		if got := fetch(); got.Error == "" {
+			t.Fatalf("without an installer: got %+v, want an error", got)
+		}
+		running.Store(true)
+		if got := fetch(); got.Text != "web 1" {
+			t.Errorf("after the start of the installer: got %+v, want the log", got)
 		}
 	})
 }
