@@ -25,7 +25,8 @@ const (
 	// timer, and ends if the link or the agent is lost.
 	failoverRenewal = time.Minute
 	failoverLife    = 5 * time.Minute
-	maxSites        = 64
+	// maxFailovers has room for scopes that name many services. With the longest names, they fit into one entry.
+	maxFailovers = 1500
 )
 
 // failover is a service that another site sends to this one, or a pattern "PREFIX*" for many.
@@ -47,7 +48,7 @@ func (b *Balancers) RecordFailovers(site string, services, exported []string) {
 		for _, service := range b.namesToRecord(failover{site, name}, exported) {
 			f := failover{site, strings.ToLower(service)}
 			_, known := b.failovers[f]
-			hasRoom := len(b.failovers) < api.MaxReportedFailovers+maxSites
+			hasRoom := len(b.failovers) < maxFailovers
 			if known || (hasRoom && validService(f.service)) {
 				b.failovers[f] = now
 			}
@@ -56,12 +57,12 @@ func (b *Balancers) RecordFailovers(site string, services, exported []string) {
 	b.publishFailovers()
 }
 
-// namesToRecord returns the service of a failover. If the site has too many to report, or b.failovers is
-// full, it returns all that the site may read. The caller holds mu.
+// namesToRecord returns the service of a failover. If the site has too many to report, or b.failovers has
+// as many, it returns all that the site may read. The caller holds mu.
 func (b *Balancers) namesToRecord(f failover, exported []string) []string {
 	_, known := b.failovers[f]
-	full := !known && len(b.failovers) >= api.MaxReportedFailovers
-	if full || f.service == api.AnyService {
+	crowded := !known && len(b.failovers) >= api.MaxReportedFailovers
+	if crowded || f.service == api.AnyService {
 		return exported
 	}
 	return []string{f.service}

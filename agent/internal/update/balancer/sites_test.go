@@ -65,3 +65,37 @@ func TestManyFailoversStayWithinTheScope(t *testing.T) {
 		})
 	}
 }
+
+func TestLongScopeIsRecordedAndLeavesRoomForOtherSites(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t)
+		scope := make([]string, 1000)
+		for i := range scope {
+			scope[i] = fmt.Sprint("api-", i)
+		}
+		r.web.RecordFailovers("eu", []string{api.AnyService}, scope)
+		r.web.RecordFailovers("ap", []string{"www"}, []string{"www"})
+		for service, want := range map[string]int{"api-0": 1, "api-999": 1, "www": 1, "db": 0} {
+			if got := r.web.FailoverWarnings(service); len(got) != want {
+				t.Errorf("%s has the warnings %q", service, got)
+			}
+		}
+	})
+}
+
+func TestLongestFailoversFitIntoTheirEntry(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t)
+		longest := func(i int) string { return fmt.Sprintf("s%0199d", i) }
+		for i := range maxFailovers - 1 { // one call for each would write the entry each time
+			r.web.failovers[failover{fmt.Sprintf("d%062d", i), longest(i)}] = time.Now()
+		}
+		last, tooMany := longest(maxFailovers-1), longest(maxFailovers)
+		r.web.RecordFailovers("eu", []string{api.AnyService}, []string{last, tooMany})
+		for service, want := range map[string]int{longest(0): 1, last: 1, tooMany: 0} {
+			if got := r.web.FailoverWarnings(service); len(got) != want {
+				t.Errorf("%s has the warnings %q", service, got)
+			}
+		}
+	})
+}
