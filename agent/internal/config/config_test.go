@@ -176,7 +176,7 @@ func TestEverySetting(t *testing.T) {
 	t.Parallel()
 	for _, s := range settings {
 		if s.key != "" && keyCases[s.key].want == nil {
-			t.Errorf("setting %q has no test case", s.key)
+			t.Errorf("setting %q has no test case; add one to keyCases", s.key)
 		}
 		if s.help == "" || strings.Contains(s.help, "\n") {
 			t.Errorf("setting %q wants one line of help", s.key)

@@ -67,7 +67,7 @@ func TestDocumentation(t *testing.T) {
 		s := &settings[i]
 		name := quote("", s.key) + " | " + quote("-", s.flag)
 		if want := s.typeName() + " | " + quote("", s.defaultText()); rows[name] != want {
-			t.Errorf("the row of %s says %q, want %q", name, rows[name], want)
+			t.Errorf("docs/reference/agent/settings.md: the row of %s says %q, want %q", name, rows[name], want)
 		}
 		delete(rows, name)
 	}
