@@ -6,7 +6,7 @@ require (
 	github.com/hashicorp/hcl/v2 v2.25.0
 	github.com/prometheus/client_golang v1.25.0
 	github.com/rogpeppe/go-internal v1.16.0
-	github.com/gossip/gossip/agent v0.0.0-20270104201053-ad33196424cb
+	github.com/gossip/gossip/agent v0.0.0-20270104202647-8a422b95918e
 	github.com/gossip/gossip/dnsserver v0.0.0-20270104182601-84839341ac7d
 	github.com/zclconf/go-cty v1.19.0
 	go.yaml.in/yaml/v3 v3.0.6
