@@ -83,10 +83,14 @@ func (e *echo) DialTimeout(string, time.Duration) (net.Conn, error) {
 	here, there := net.Pipe()
 	go func() {
 		first := make([]byte, 1)
-		if _, err := there.Read(first); err != nil || first[0] != compressType {
+		if _, err := there.Read(first); err != nil {
+			return
+		}
+		// A pipe has no buffer, so an unread request would block its sender, and Stop with it.
+		go func() { _, _ = io.Copy(io.Discard, there) }()
+		if first[0] != compressType {
 			return // a watch connection stays open
 		}
-		go func() { _, _ = io.Copy(io.Discard, there) }()
 		members := int(e.members.Load())
 		state := wire.Encode(&wire.PushPull{})
 		values := []any{map[string]any{"Nodes": members - 1, "UserStateLen": len(state)}}

@@ -69,6 +69,35 @@ func TestShutdownUnread(t *testing.T) {
 	}
 }
 
+// memberlist sets no deadline for a message by TCP, so only the shutdown ends one that nobody reads.
+func TestShutdownEndsABlockedWrite(t *testing.T) {
+	t.Parallel()
+	a, b := newTestTransport(t, "127.0.0.1"), newTestTransport(t, "127.0.0.1")
+	conn, err := a.DialTimeout(b.tcp.Addr().String(), 10*time.Second)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+
+	ended := make(chan struct{})
+	go func() {
+		defer close(ended)
+		for part := make([]byte, 1<<20); ; {
+			if _, err := conn.Write(part); err != nil {
+				return
+			}
+		}
+	}()
+	if err := a.Shutdown(); err != nil {
+		t.Fatal(err)
+	}
+	select {
+	case <-ended:
+	case <-time.After(30 * time.Second):
+		t.Error("the write still blocks")
+	}
+}
+
 func TestAdvertised(t *testing.T) {
 	t.Parallel()
 	bound, all := newTestTransport(t, "127.0.0.1"), newTestTransport(t, "0.0.0.0")
