@@ -96,7 +96,7 @@ resource "gossip_event" "deploy" {
 
 // tryOneAgent runs the page's agent and its lookup. They have the default ports, so they get their own network.
 func tryOneAgent(t *testing.T, s *harness.Stage) {
-	need(t, "unshare")
+	unshare := need(t, "unshare")
 	need(t, "dig")
 	page := string(must(os.ReadFile("../docs/reference/install.md"))(t))
 	agent := regexp.MustCompile(`(?m)^gossip agent .*$`).FindString(page)
@@ -108,7 +108,7 @@ func tryOneAgent(t *testing.T, s *harness.Stage) {
 	script := fmt.Sprintf(`ip link set lo up; %s >&2 &
 		until %s | grep node.gossip; do kill -0 $!; sleep 0.1; done`, agent, lookup[1])
 	r := must(s.Run(within(t), []string{"PATH=" + s.Bin + ":" + os.Getenv("PATH")},
-		"unshare", "--map-root-user", "--net", "--pid", "--fork", "--kill-child", "sh", "-ec", script))(t)
+		unshare, "--map-root-user", "--net", "--pid", "--fork", "--kill-child", "sh", "-ec", script))(t)
 	if r.Stdout != lookup[2] {
 		t.Errorf("got %q, want %q\n%s", r.Stdout, lookup[2], r.Stderr)
 	}
