@@ -82,12 +82,18 @@ func TestShutdownEndsABlockedWrite(t *testing.T) {
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
-		for part := make([]byte, 1<<20); ; {
-			if _, err := conn.Write(part); err != nil {
+		for moreThanBuffersHold := make([]byte, 64<<20); ; {
+			if _, err := conn.Write(moreThanBuffersHold); err != nil {
 				return
 			}
 		}
 	}()
+	// After the first byte, the write has begun, and cannot finish.
+	peer := <-b.StreamCh()
+	defer peer.Close()
+	if _, err := peer.Read(make([]byte, 1)); err != nil {
+		t.Fatal(err)
+	}
 	if err := a.Shutdown(); err != nil {
 		t.Fatal(err)
 	}
