@@ -49,14 +49,26 @@ func (lb *balancer) configure(ip, agent string) {
 	}
 }
 
+// delayTwemproxyFor works around a fault of 0.1.0. It restarts twemproxy as a second begins, and requires
+// that second from twemproxy, whose clock is some ticks late. Later versions get no such help.
+func (lb *balancer) delayTwemproxyFor(b *build) {
+	seconds := "0.03"
+	if b.since("0.2.0") {
+		seconds = "0"
+	}
+	write(lb.t, lb.dir, "twemproxy-delay", seconds)
+}
+
 func (lb *balancer) cli(b *build, line string) result {
 	lb.t.Helper()
+	lb.delayTwemproxyFor(b)
 	return b.run(lb.t, lb.dir, lbsync, slices.Insert(strings.Fields(line), 1, "-config=lbsync.hcl")...)
 }
 
 // start runs gossip-lbsync, and waits until all targets are in sync.
 func (lb *balancer) start(b *build) (stop func()) {
 	lb.t.Helper()
+	lb.delayTwemproxyFor(b)
 	_, stop = daemon(lb.t, lb.dir, b.path(lbsync), "run", "-config=lbsync.hcl")
 	awaitPage(lb.t, "http://"+lb.http+"/readyz")
 	return stop
