@@ -40,8 +40,8 @@ func TestRepeatChangesNothing(t *testing.T) {
 }
 
 func TestNewExpiryReplacesAllSignatures(t *testing.T) {
-	t.Parallel()
 	need(t)
+	ownKeyring(t)
 	const key = "expiring@example.com"
 	_, err := gpg("--passphrase", "", "--quick-generate-key", key, "ed25519", "sign", "1y")
 	check(t, err)

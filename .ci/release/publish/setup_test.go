@@ -84,6 +84,15 @@ func need(t *testing.T, programs ...string) {
 	check(t, createKeys())
 }
 
+// ownKeyring is for a test that changes keys. While GnuPG replaces a keyring, its readers find no key.
+func ownKeyring(t *testing.T) {
+	t.Helper()
+	home := t.TempDir()
+	check(t, os.Chmod(home, 0o700))
+	t.Setenv("GNUPGHOME", home)
+	t.Cleanup(func() { _ = exec.Command("gpgconf", "--kill", "all").Run() })
+}
+
 // build returns a directory like that of "make release". In place of each program, it has a text.
 func build(t *testing.T, version, text string) string {
 	t.Helper()
