@@ -1,3 +1,0 @@
-output "event_size" {
-  value = provider::gossip::event_size("deploy", "v42")
-}

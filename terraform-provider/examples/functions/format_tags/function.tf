@@ -1,3 +1,0 @@
-output "format_tags" {
-  value = provider::gossip::format_tags({ zone = "a", role = "web" })
-}

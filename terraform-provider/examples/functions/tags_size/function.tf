@@ -1,3 +1,0 @@
-output "tags_size" {
-  value = provider::gossip::tags_size({ role = "web" })
-}
