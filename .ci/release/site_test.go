@@ -163,12 +163,12 @@ func TestBrokenLinkFailsTheSite(t *testing.T) {
 	t.Parallel()
 	needMdBook(t)
 	repository, out := t.TempDir(), t.TempDir()
-	for _, name := range []string{"CHANGELOG.md", "docs/guide/README.md", installPage, "docs/upgrade-older.md", "docs/reference/commands.md"} {
+	for _, name := range []string{"CHANGELOG.md", "docs/guide/README.md", installPage, "docs/reference/commands.md"} {
 		writeFile(t, filepath.Join(repository, name), "# Title\n")
 	}
 	// The settings of mdBook and the header name these pages.
 	writeFile(t, filepath.Join(repository, "docs/README.md"),
-		"# Title\n\n## All\n\n1. [a](upgrade-older.md), [b](reference/commands.md), [c](reference/install.md)\n")
+		"# Title\n\n## All\n\n1. [a](reference/commands.md), [b](reference/install.md)\n")
 	writeFile(t, filepath.Join(repository, "README.md"), "# Home\n\n[good](docs/README.md#title) [bad](docs/README.md#gone)\n")
 	_, err := output("sh", "-ec", `cd "$0"; git init -q; git add .; git -c user.name=test -c user.email=test@example.com commit -qm test`, repository)
 	check(t, err)
