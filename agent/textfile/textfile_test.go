@@ -25,17 +25,32 @@ func inUTF16(order binary.AppendByteOrder, text string) string {
 
 func TestSameText(t *testing.T) {
 	t.Parallel()
-	for _, want := range []string{"", "a\n", "# é 😀\n\nb \uFEFF\nc", strings.Repeat("long\n", 3000)} {
+	for _, want := range []string{"", "a\n", "# é 😀 \uFFFD\n\nb \uFEFF\nc", strings.Repeat("long\n", 3000)} {
 		for _, end := range []string{"\n", "\r\n", "\r"} {
-			for _, mark := range []string{"", "\uFEFF"} {
-				text := mark + strings.ReplaceAll(want, "\n", end)
-				for _, input := range []string{text, inUTF16(binary.LittleEndian, text), inUTF16(binary.BigEndian, text)} {
-					got, err := textfile.Read(iotest.HalfReader(strings.NewReader(input)), len(input))
-					if err != nil || string(got) != want {
-						t.Errorf("%.40q: got %.40q, %v", input, got, err)
-					}
+			text := strings.ReplaceAll(want, "\n", end)
+			marked := "\uFEFF" + text
+			for _, input := range []string{text, marked, inUTF16(binary.LittleEndian, marked), inUTF16(binary.BigEndian, marked)} {
+				// An empty text is not nil, which callers use for a missing file.
+				got, err := textfile.Read(iotest.HalfReader(strings.NewReader(input)), len(input))
+				if err != nil || got == nil || string(got) != want {
+					t.Errorf("%.40q: got %.40q, %v", input, got, err)
 				}
 			}
+		}
+	}
+}
+
+func TestOtherEncodingsNameTheRemedy(t *testing.T) {
+	t.Parallel()
+	for name, input := range map[string]string{
+		"UTF-16LE without a mark": inUTF16(binary.LittleEndian, "a = 1\n"),
+		"UTF-16BE without a mark": inUTF16(binary.BigEndian, "a = 1\n"),
+		"UTF-32LE":                "\xff\xfe\x00\x00a\x00\x00\x00",
+		"UTF-32BE":                "\x00\x00\xfe\xff\x00\x00\x00a",
+	} {
+		got, err := textfile.Read(strings.NewReader(input), len(input))
+		if err == nil || !strings.HasSuffix(err.Error(), "save the file as UTF-8") {
+			t.Errorf("%s: got %q, %v", name, got, err)
 		}
 	}
 }
@@ -43,14 +58,15 @@ func TestSameText(t *testing.T) {
 func TestOtherInput(t *testing.T) {
 	t.Parallel()
 	for input, want := range map[string]string{
-		"a\r\nb\rc\n":                   "a\nb\nc\n",
-		"# caf\xe9\n":                   "# caf\xe9\n",
-		"[\x00\x00\x00\x00":             "[\x00\x00\x00\x00",
-		"ab\rc\x00d\x00":                "line 2: there is a zero byte",
-		"\xff\xfe\x00\x00a\x00\x00\x00": "line 1: the text is UTF-32",
-		inUTF16(binary.LittleEndian, "a\r\nb") + "x": "line 2: the text is damaged",
-		"\xff\xfe\x3d\xd8a\x00":                      "line 1: the text is damaged",
-		strings.Repeat("x", 21):                      "it is larger than the limit of 20 bytes",
+		"a\r\nb\rc\n":                    "a\nb\nc\n",
+		"# caf\xe9\n":                    "# caf\xe9\n",
+		"[\x00\x00\x00\x00":              "[\x00\x00\x00\x00",
+		"ab\rc\x00d\x00":                 "line 2: there is a zero byte",
+		"\uFEFF# caf\xe9\n":              "# caf\xe9\n",
+		"\xfe\xff\xff\xfd\x00\n\xdc\x00": "line 2: the text is damaged",
+		inUTF16(binary.LittleEndian, "\uFEFFa\r\nb") + "x": "line 2: the text is damaged",
+		"\xff\xfe\x3d\xd8a\x00":                            "line 1: the text is damaged",
+		strings.Repeat("x", 21):                            "it is larger than the limit of 20 bytes",
 	} {
 		got, err := textfile.Read(strings.NewReader(input), 20)
 		if err == nil && string(got) != want || err != nil && !strings.HasPrefix(err.Error(), want) {
