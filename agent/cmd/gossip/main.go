@@ -7,6 +7,8 @@ package main
 import (
 	"os"
 
+	"golang.org/x/term"
+
 	"github.com/gossip/gossip/agent/internal/cli"
 	"github.com/gossip/gossip/agent/internal/cli/output"
 )
@@ -18,7 +20,7 @@ func main() { os.Exit(processEnv().Main(os.Args[1:])) }
 
 func processEnv() *cli.Env {
 	return &cli.Env{
-		Style:   output.Style{Terminal: output.IsTerminal(os.Stdout)},
+		Style:   output.Style{Terminal: term.IsTerminal(int(os.Stdout.Fd()))},
 		Stdin:   os.Stdin,
 		Stdout:  os.Stdout,
 		Stderr:  os.Stderr,

@@ -11,6 +11,8 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"golang.org/x/term"
+
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/cli/output"
 )
@@ -53,8 +55,11 @@ func newProgress(out io.Writer, getenv func(string) string) *progress {
 	p := &progress{out: out, start: time.Now(), phases: map[string]api.RolloutPhase{}, waits: map[string]string{}}
 	p.size = func() (int, int) { return 0, 0 }
 	if f, ok := out.(*os.File); ok && supportsANSI(getenv) {
-		p.terminal = output.IsTerminal(f)
-		p.size = func() (int, int) { return output.TerminalSize(f) }
+		p.terminal = term.IsTerminal(int(f.Fd()))
+		p.size = func() (int, int) {
+			columns, rows, _ := term.GetSize(int(f.Fd())) // zeros after an error
+			return columns, rows
+		}
 	}
 	p.color = p.terminal && getenv("NO_COLOR") == ""
 	return p
