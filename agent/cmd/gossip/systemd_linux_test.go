@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"net"
 	"os"
@@ -32,6 +33,40 @@ func TestAgentNotifiesSystemd(t *testing.T) {
 	if n, err := conn.Read(buf); err != nil || string(buf[:n]) != "READY=1" {
 		t.Errorf("the agent sent %q, %v; want READY=1\n%s", buf[:n], err, agent.Output())
 	}
+}
+
+func TestAgentStopsWhileSystemdReadsNothing(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	addr := &net.UnixAddr{Name: filepath.Join(dir, "notify"), Net: "unixgram"}
+	manager, err := net.ListenUnixgram("unixgram", addr)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = manager.Close() }()
+
+	// Each message has its own socket, so that the queue fills before a sender's buffer does.
+	for !errors.Is(err, syscall.EAGAIN) {
+		var fd int
+		if fd, err = syscall.Socket(syscall.AF_UNIX, syscall.SOCK_DGRAM|syscall.SOCK_CLOEXEC, 0); err != nil {
+			t.Fatal(err)
+		}
+		err = syscall.Sendto(fd, []byte("STATUS="), syscall.MSG_DONTWAIT, &syscall.SockaddrUnix{Name: addr.Name})
+		_ = syscall.Close(fd)
+		if err != nil && !errors.Is(err, syscall.EAGAIN) {
+			t.Fatal(err)
+		}
+	}
+
+	agent := harness.Run(t, programIn(dir, append(os.Environ(), "NOTIFY_SOCKET="+addr.Name), "gossip", "agent", "-node=a",
+		"-bind="+loopback.Addr(t), "-rpc-addr=127.0.0.1:0", "-dns-addr=", "-http-addr="))
+	if err := agent.AwaitOutput("Log data will now stream"); err != nil {
+		t.Fatal(err)
+	}
+	if err := agent.Signal(syscall.SIGTERM); err != nil {
+		t.Fatal(err)
+	}
+	agent.Wait()
 }
 
 func TestOnlyTheMainProcessUsesTheWatchdog(t *testing.T) {

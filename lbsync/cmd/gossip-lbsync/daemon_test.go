@@ -51,6 +51,7 @@ func TestDaemon(t *testing.T) {
 	}
 	defer func() { _ = notify.Close() }() // the folder goes anyway
 	t.Setenv("NOTIFY_SOCKET", filepath.Join(dir, "n"))
+	t.Setenv("WATCHDOG_USEC", "600000000")
 	lbtest.Write(t, dir, "t", "{{range ready .Services.web}}{{.Name}}={{$.Vars.sign}}\n{{end}}")
 	text := fmt.Sprintf(`
 state_dir = "state"
@@ -99,8 +100,13 @@ target "template" "list" {
 	}
 	content("a=one\nb=one\n")
 	buf := make([]byte, 100)
-	if n, err := notify.Read(buf); err != nil || string(buf[:n]) != "READY=1" {
-		t.Errorf("notified %q, %v", buf[:n], err)
+	got := map[string]bool{}
+	for !got["READY=1"] || !got["WATCHDOG=1"] {
+		n, err := notify.Read(buf)
+		if err != nil {
+			t.Fatalf("notified %v, %v", got, err)
+		}
+		got[string(buf[:n])] = true
 	}
 	ask := func(args ...string) result {
 		return command(ctx, append(args, "-config", path)...)

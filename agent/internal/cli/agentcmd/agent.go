@@ -15,6 +15,8 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/coreos/go-systemd/v22/daemon"
+
 	"github.com/gossip/gossip/agent"
 	"github.com/gossip/gossip/agent/internal/cli"
 	"github.com/gossip/gossip/agent/internal/cluster"
@@ -25,7 +27,6 @@ import (
 	"github.com/gossip/gossip/agent/internal/system/osservice"
 	"github.com/gossip/gossip/agent/logqueue"
 	"github.com/gossip/gossip/agent/subprocess"
-	"github.com/gossip/gossip/agent/systemd"
 )
 
 const (
@@ -192,9 +193,11 @@ func (p *process) serve(ctx context.Context, onReady func(signals chan<- os.Sign
 	}
 	p.banner()
 	p.agent.ReleaseLog()
-	if err := systemd.Notify(systemd.Ready); err != nil {
-		p.printError("%w", err)
-	}
+	go func() { // the call blocks while systemd's queue is full
+		if _, err := daemon.SdNotify(false, daemon.SdNotifyReady); err != nil {
+			p.printError("service manager: %w", err)
+		}
+	}()
 	if onReady != nil {
 		onReady(p.signals)
 	}
