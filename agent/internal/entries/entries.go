@@ -11,6 +11,7 @@ package entries
 import (
 	"context"
 	"errors"
+	"math"
 	"math/rand/v2"
 	"path/filepath"
 	"strconv"
@@ -19,6 +20,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/go-metrics"
+	"golang.org/x/time/rate"
 
 	"github.com/gossip/gossip/agent/internal/cluster/antientropy"
 	"github.com/gossip/gossip/agent/internal/cluster/peer"
@@ -27,7 +29,6 @@ import (
 	"github.com/gossip/gossip/agent/internal/entries/kvhandler"
 	"github.com/gossip/gossip/agent/internal/system/life"
 	"github.com/gossip/gossip/agent/internal/view"
-	"github.com/gossip/gossip/agent/rate"
 )
 
 // Network reaches the other gossip agents.
@@ -93,7 +94,7 @@ type Store struct {
 	volatile   sync.Once // for the warning that entries are only in memory
 
 	mu       sync.Mutex
-	writes   rate.Bucket
+	writes   *rate.Limiter
 	delayed  uint64    // writes above the rate
 	rejected uint64    // writes that have failed, except for their condition
 	warned   time.Time // when the log last warned about writes above the rate
@@ -105,13 +106,13 @@ const writeBurst = 5
 // Open creates the store, and loads its file if Config.Dir is set. saved is what Start.Record
 // returned in the last run, or nil. Call Start next, and Stop at the end.
 func Open(ctx context.Context, cfg Config) (_ *Store, saved []byte, err error) {
-	limit := float64(cfg.WriteRate)
+	burst := min(cfg.WriteRate, math.MaxInt32/writeBurst) * writeBurst // the setting has no maximum
 	s := &Store{
 		cfg:    cfg,
 		log:    cfg.Log,
 		life:   life.New(ctx),
 		run:    rand.Uint64(),
-		writes: rate.Bucket{PerSecond: limit, Burst: limit * writeBurst},
+		writes: rate.NewLimiter(rate.Limit(cfg.WriteRate), burst),
 	}
 	s.admission = &Admission{store: s, opened: time.Now(), decided: make(chan struct{})}
 	s.replicator = &Replicator{

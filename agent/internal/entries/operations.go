@@ -269,11 +269,20 @@ const (
 // that writes in a loop becomes slow, and other clients wait for a moment only. A request with many
 // entries waits no longer than a request with one, so that an import is possible.
 func (s *Store) awaitTurn(ctx context.Context, writes []kv.Write) error {
-	now := time.Now()
 	s.mu.Lock()
+	now := time.Now() // under the lock: a time that goes back would add to the rate
+
 	// The request waits only for its first entry. The others use up what is left of the rate.
-	wait, ok := s.writes.Reserve(now, 1, maxTurnWait)
-	s.writes.Drain(now, float64(len(writes)-1))
+	turn := s.writes.ReserveN(now, 1)
+	wait := turn.DelayFrom(now)
+	ok := wait <= maxTurnWait
+	if !ok {
+		turn.CancelAt(now)
+	}
+	if others := min(len(writes)-1, int(s.writes.TokensAt(now))); others > 0 {
+		s.writes.AllowN(now, others)
+	}
+
 	warn := wait > 0 && now.Sub(s.warned) > rateWarningPause
 	if warn {
 		s.warned = now

@@ -5,7 +5,7 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"github.com/gossip/gossip/agent/rate"
+	"golang.org/x/time/rate"
 )
 
 const (
@@ -50,7 +50,7 @@ const (
 type Schedule struct {
 	timing Timing
 	rand   *rand.Rand
-	budget rate.Bucket   // of exchanges
+	budget *rate.Limiter // of exchanges
 	due    time.Time     // when Serf would exchange state
 	pause  time.Duration // below idlePause after a join
 	hash   uint64        // of this agent's members at the last comparison
@@ -63,7 +63,7 @@ func NewSchedule(now time.Time, t Timing, members int, r *rand.Rand) *Schedule {
 		timing: t,
 		rand:   r,
 		pause:  idlePause,
-		budget: rate.Bucket{Burst: burst},
+		budget: rate.NewLimiter(0, burst), // Compared sets the rate
 		due:    now.Add(time.Duration(r.Int64N(int64(t.Interval(members))))),
 	}
 }
@@ -76,7 +76,7 @@ func (s *Schedule) Joined() { s.pause = min(s.timing.Gossip/2, idlePause) }
 // grow with the time that the last round took.
 func (s *Schedule) MassStart(took time.Duration) {
 	s.pause = min(s.timing.Gossip+took, idlePause/2)
-	s.budget = rate.Bucket{Burst: burst}
+	s.budget = rate.NewLimiter(0, burst)
 }
 
 // joining reports whether the pauses are still shortened by a join or a mass start.
@@ -111,8 +111,8 @@ func (s *Schedule) Skipped() {
 // early exchanges, within a budget. The result Unsupported means that the peer has no digests.
 func (s *Schedule) Compared(now time.Time, r Result, members int, hash uint64) (exchange bool) {
 	interval := s.timing.Interval(members)
-	s.budget.PerSecond = 1 / interval.Seconds()
-	hasBudget := s.budget.Wait(now, 1) == 0
+	s.budget.SetLimitAt(now, rate.Every(interval))
+	hasBudget := s.budget.TokensAt(now) >= 1
 	ownMembersChanged := hash != s.hash
 	early := hasBudget && s.wantsEarlyExchange(r, ownMembersChanged)
 
@@ -132,7 +132,7 @@ func (s *Schedule) Compared(now time.Time, r Result, members int, hash uint64) (
 	}
 
 	if exchange {
-		s.budget.Drain(now, 1)
+		s.budget.ReserveN(now, 1) // a regular exchange counts even if the budget is used up
 	}
 	// Remember a difference that the next comparison must confirm before it causes an exchange.
 	s.hash = hash

@@ -2,9 +2,10 @@ package core
 
 import (
 	"fmt"
+	"math"
 	"time"
 
-	"github.com/gossip/gossip/agent/rate"
+	"golang.org/x/time/rate"
 )
 
 // Rate limits of user events for the whole cluster, in shares. An event costs one share, and one
@@ -26,31 +27,37 @@ func (e *EventRateError) Error() string {
 }
 
 // eventLimit applies the rate limits.
-type eventLimit struct{ all, reserve rate.Bucket }
+type eventLimit struct{ all, reserve *rate.Limiter }
 
 func newEventLimit() eventLimit {
 	return eventLimit{
-		all:     rate.Bucket{PerSecond: eventRate, Burst: eventBurst},
-		reserve: rate.Bucket{PerSecond: eventReserve, Burst: eventReserve},
+		all:     rate.NewLimiter(eventRate, eventBurst),
+		reserve: rate.NewLimiter(eventReserve, eventReserve),
 	}
 }
 
-func shares(size int) float64 { return float64(1 + size/eventShare) }
+func shares(size int) int { return 1 + size/eventShare }
 
 // admit returns an *EventRateError if an event of size bytes exceeds the limits.
 func (l *eventLimit) admit(now time.Time, size int) error {
 	n := shares(size)
-	wait := l.all.Wait(now, n)
-	if wait <= 0 {
+	missing := float64(n) - l.all.TokensAt(now)
+	if missing <= 0 {
 		return nil
 	}
 
 	// The cluster has used up its rate, so only the reserve of this agent is left.
-	if l.reserve.Take(now, min(n, eventReserve)) {
+	if l.reserve.AllowN(now, min(n, eventReserve)) {
 		return nil
 	}
+	wait := time.Duration(missing / eventRate * float64(time.Second))
 	return &EventRateError{max(wait.Round(time.Millisecond), time.Millisecond)}
 }
 
-// count counts an event that goes to all members, whatever its origin.
-func (l *eventLimit) count(now time.Time, size int) { l.all.Drain(now, shares(size)) }
+// count counts an event that goes to all members, whatever its origin. It takes only the shares
+// that are left, so that a flood does not block events after its end. It rounds them up, or each of
+// several busy agents could use the whole rate.
+func (l *eventLimit) count(now time.Time, size int) {
+	left := int(math.Ceil(l.all.TokensAt(now)))
+	l.all.ReserveN(now, min(shares(size), max(left, 0)))
+}

@@ -54,3 +54,21 @@ func TestEventLimit(t *testing.T) {
 		t.Errorf("%d events in ten seconds beside a noisy agent", accepted)
 	}
 }
+
+func TestFloodOfEventsLeavesNoDebt(t *testing.T) {
+	t.Parallel()
+	l := newEventLimit()
+	now := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
+	for range 100 * eventRate {
+		now = now.Add(time.Microsecond)
+		l.count(now, 60)
+	}
+
+	now = now.Add(time.Second)
+	for i := range eventBurst {
+		if err := l.admit(now, 60); err != nil {
+			t.Fatalf("event %d, a second after the flood: %v", i, err)
+		}
+		l.count(now, 60)
+	}
+}

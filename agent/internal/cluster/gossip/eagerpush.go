@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-metrics"
+	"golang.org/x/time/rate"
 
 	"github.com/gossip/gossip/agent/internal/wire"
-	"github.com/gossip/gossip/agent/rate"
 )
 
 // Limits of eager push. Messages above them are not lost: gossip carries them, more slowly.
@@ -55,9 +55,9 @@ type eagerPush struct {
 	send     func(to peer, msg []byte) // may take as long as a socket does
 	metric   func(name string, n int)  // adds n to a counter
 	intn     func(int) int             // random number below n
-	all      rate.Bucket               // limits all pushed messages
-	stock    rate.Bucket               // limits the messages to stock Serf agents
-	direct   rate.Bucket               // limits the packets that carry own messages to all members
+	all      *rate.Limiter             // limits all pushed messages
+	stock    *rate.Limiter             // limits the messages to stock Serf agents
+	direct   *rate.Limiter             // limits the packets that carry own messages to all members
 
 	mu         sync.Mutex
 	pending    []outgoing
@@ -77,9 +77,9 @@ func newEagerPush(r *peerList, fanout, limit int, send func(peer, []byte)) *eage
 		send:     send,
 		metric:   func(name string, n int) { metrics.IncrCounter([]string{"gossip", "push", name}, float32(n)) },
 		intn:     rand.IntN, //nolint:gosec // picks peers, protects nothing
-		all:      rate.Bucket{PerSecond: pushRate, Burst: pushBurst},
-		stock:    rate.Bucket{PerSecond: stockRate, Burst: stockBurst},
-		direct:   rate.Bucket{PerSecond: directRate, Burst: directRate},
+		all:      rate.NewLimiter(pushRate, pushBurst),
+		stock:    rate.NewLimiter(stockRate, stockBurst),
+		direct:   rate.NewLimiter(directRate, directRate),
 		wake:     make(chan struct{}, 1),
 		copies:   time.NewTimer(0),
 	}
@@ -208,7 +208,7 @@ func (p *eagerPush) flush(now time.Time, out []outgoing, dropped int) {
 	// Choose the receivers of each message: all members, the next one in the ring, or a few.
 	var toAll, toNext, toFew [][]byte
 	for i, o := range out {
-		if !p.all.Take(now, 1) { // the rate limit for all pushed messages
+		if !p.all.AllowN(now, 1) { // the rate limit for all pushed messages
 			dropped += len(out) - i
 			break
 		}
@@ -221,7 +221,7 @@ func (p *eagerPush) flush(now time.Time, out []outgoing, dropped int) {
 			toNext = append(toNext, o.msg)
 		case o.by == routeOwn && others <= directMembers:
 			// In a small cluster, this agent's own messages go to all, within a limit on packets.
-			if p.direct.Take(now, float64(others)) {
+			if p.direct.AllowN(now, others) {
 				toAll = append(toAll, o.msg)
 			} else {
 				toFew = append(toFew, o.msg)
@@ -237,7 +237,7 @@ func (p *eagerPush) flush(now time.Time, out []outgoing, dropped int) {
 	// A Serf agent should get at most stockRate messages a second from all gossip agents together.
 	// Limit this agent to its share of that.
 	if serfAgents > 0 {
-		p.stock.PerSecond = stockRate * float64(serfAgents) / float64(gossipAgents+1)
+		p.stock.SetLimitAt(now, stockRate*rate.Limit(serfAgents)/rate.Limit(gossipAgents+1))
 	}
 	packets += p.sendToFew(now, toFew, others)
 
@@ -261,7 +261,7 @@ func (p *eagerPush) sendToFew(now time.Time, msgs [][]byte, others int) (packets
 				continue
 			}
 			for _, msg := range group {
-				if wire.IsBroadcast(wire.Type(msg[0])) && p.stock.Take(now, 1) {
+				if wire.IsBroadcast(wire.Type(msg[0])) && p.stock.AllowN(now, 1) {
 					p.send(to, msg)
 					packets++
 				}

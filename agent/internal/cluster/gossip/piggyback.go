@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/gossip/gossip/agent/rate"
+	"golang.org/x/time/rate"
 )
 
 // Limits of piggyback rounds. They suit single changes. When many members change at once, above all
@@ -78,14 +78,14 @@ func (c *piggyback) run(stop <-chan struct{}) {
 		return
 	}
 
-	budget := rate.Bucket{PerSecond: piggybackRate, Burst: piggybackBurst}
+	budget := rate.NewLimiter(piggybackRate, piggybackBurst)
 	for {
 		rounds := 1
 		select {
 		case <-c.queued:
 		case by := <-c.suspecting:
 			// The member that suspects this agent gets the refutation first, if the budget allows.
-			if p, ok := c.peerList.find(by); ok && budget.Wait(time.Now(), 1) == 0 {
+			if p, ok := c.peerList.find(by); ok && budget.Tokens() >= 1 {
 				c.ping(p)
 			}
 			rounds = refuteRounds
@@ -94,7 +94,7 @@ func (c *piggyback) run(stop <-chan struct{}) {
 		}
 
 		// The budget does not apply while a caller waits.
-		if c.waiting.Load() == 0 && !budget.Take(time.Now(), 1) {
+		if c.waiting.Load() == 0 && !budget.Allow() {
 			continue
 		}
 

@@ -7,10 +7,10 @@ import (
 	"time"
 
 	"github.com/hashicorp/memberlist"
+	"golang.org/x/time/rate"
 
 	"github.com/gossip/gossip/agent/internal/cluster/gossip/mlprivate"
 	"github.com/gossip/gossip/agent/internal/cluster/state"
-	"github.com/gossip/gossip/agent/rate"
 )
 
 // An agent that returns from a short partition still gossips the failures that it has declared.
@@ -42,11 +42,11 @@ const (
 // askPause.
 func limitAsks(probeInterval time.Duration, exchange func(name, addr string)) func(name, addr string) {
 	var mu sync.Mutex
-	budget := rate.Bucket{PerSecond: 1 / (askPause * probeInterval).Seconds(), Burst: askBurst}
+	budget := rate.NewLimiter(rate.Every(askPause*probeInterval), askBurst)
 	return func(name, addr string) {
 		mu.Lock()
 		defer mu.Unlock()
-		if budget.Take(time.Now(), 1) {
+		if budget.Allow() {
 			exchange(name, addr)
 		}
 	}

@@ -12,9 +12,9 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/go-metrics"
+	"golang.org/x/time/rate"
 
 	"github.com/gossip/gossip/agent/internal/wire"
-	"github.com/gossip/gossip/agent/rate"
 )
 
 // MaxPacket is the default maximum length of a request or answer by UDP, in bytes. Packets of this
@@ -104,8 +104,8 @@ type Peer struct {
 	stopped      bool
 	pending      map[uint64]chan<- answer // requests of this agent that wait for an answer, by ID
 	relayed      map[uint64]relayed       // requests that this agent has forwarded, by their new ID
-	totalLimit   rate.Bucket              // limits the answers to all members together
-	memberLimits map[string]*rate.Bucket  // limits the answers to each member
+	totalLimit   *rate.Limiter            // limits the answers to all members together
+	memberLimits map[string]*rate.Limiter // limits the answers to each member
 	tokens       map[string]string        // received from members, see AskLarge
 	noUDP        map[string]time.Time     // until when a member is asked by TCP, see Call
 	secret       [32]byte                 // makes the tokens for other members
@@ -142,8 +142,8 @@ func New(cfg Config) *Peer {
 		stop:         make(chan struct{}),
 		pending:      map[uint64]chan<- answer{},
 		relayed:      map[uint64]relayed{},
-		totalLimit:   rate.Bucket{PerSecond: totalRate, Burst: totalBurst},
-		memberLimits: map[string]*rate.Bucket{},
+		totalLimit:   rate.NewLimiter(totalRate, totalBurst),
+		memberLimits: map[string]*rate.Limiter{},
 		tokens:       map[string]string{},
 		noUDP:        map[string]time.Time{},
 	}
@@ -200,7 +200,7 @@ func (p *Peer) Receive(raw []byte) {
 		p.count("damaged")
 		return
 	}
-	if !p.admit(time.Now(), req.From) {
+	if !p.admit(req.From) {
 		p.count("refused")
 		return
 	}
@@ -214,7 +214,7 @@ func (p *Peer) Receive(raw []byte) {
 }
 
 // admit applies the rate limits. It reports whether to answer the member.
-func (p *Peer) admit(now time.Time, from string) bool {
+func (p *Peer) admit(from string) bool {
 	if m, ok := p.cfg.Find(from); !ok || !m.GossipAgent {
 		return false
 	}
@@ -226,10 +226,10 @@ func (p *Peer) admit(now time.Time, from string) bool {
 		if len(p.memberLimits) >= maxAskers {
 			clear(p.memberLimits)
 		}
-		memberLimit = &rate.Bucket{PerSecond: memberRate, Burst: memberBurst}
+		memberLimit = rate.NewLimiter(memberRate, memberBurst)
 		p.memberLimits[from] = memberLimit
 	}
-	return memberLimit.Take(now, 1) && p.totalLimit.Take(now, 1)
+	return memberLimit.Allow() && p.totalLimit.Allow()
 }
 
 // deliverAnswer passes an answer to the request that waits for it, here or on the agent that it relays for.

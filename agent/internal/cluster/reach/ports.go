@@ -9,9 +9,10 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/time/rate"
+
 	"github.com/gossip/gossip/agent/internal/system/errno"
 	"github.com/gossip/gossip/agent/internal/view/trust"
-	"github.com/gossip/gossip/agent/rate"
 )
 
 const (
@@ -33,7 +34,7 @@ type Ports struct {
 	// Changed is called when a port has another result. It must not block.
 	Changed func()
 
-	budget  rate.Bucket
+	budget  *rate.Limiter
 	running sync.WaitGroup
 
 	mu    sync.Mutex
@@ -81,10 +82,11 @@ func (p *Ports) Probe(ctx context.Context) {
 
 	// The rate limit may not cover all, so begin with the ports that have waited longest.
 	slices.SortFunc(due, func(a, b netip.AddrPort) int { return p.ports[a].tested.Compare(p.ports[b].tested) })
-	p.budget.PerSecond = perSecond
-	p.budget.Burst = perSecond
+	if p.budget == nil {
+		p.budget = rate.NewLimiter(perSecond, perSecond)
+	}
 	for _, addr := range due {
-		if !p.budget.Take(now, 1) {
+		if !p.budget.AllowN(now, 1) {
 			return
 		}
 		target := p.ports[addr]

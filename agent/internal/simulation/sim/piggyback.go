@@ -3,21 +3,22 @@ package sim
 import (
 	"time"
 
+	"golang.org/x/time/rate"
+
 	"github.com/gossip/gossip/agent/internal/wire"
-	"github.com/gossip/gossip/agent/rate"
 )
 
 // piggyback models the type of the same name in package gossip: an agent that has learned of a
 // change of a member pings a few others, and these packets carry its queued gossip.
 type piggyback struct {
-	budget  rate.Bucket
+	budget  *rate.Limiter
 	due     bool // a round is scheduled
 	waiting int  // number of own messages that a caller waits for
 }
 
 const hurryPause = 20 * time.Millisecond
 
-func newPiggyback() piggyback { return piggyback{budget: rate.Bucket{PerSecond: 1, Burst: 4}} }
+func newPiggyback() piggyback { return piggyback{budget: rate.NewLimiter(1, 4)} }
 
 // piggybackSoon schedules a round of pings that carry the queued gossip, unless a round is
 // scheduled or eager push is off (Fanout is 0). The first round has no pause. While a caller waits
@@ -52,7 +53,7 @@ func (n *node) admitPiggyback(isRepetition bool) bool {
 	if isRepetition {
 		return false
 	}
-	return n.piggyback.budget.Take(n.w.now.time(), 1)
+	return n.piggyback.budget.AllowN(n.w.now.time(), 1)
 }
 
 // urgentDone registers a caller that waits for a message to be sent, which speeds up the gossip. It

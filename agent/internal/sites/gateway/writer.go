@@ -6,9 +6,10 @@ import (
 	"slices"
 	"time"
 
+	"golang.org/x/time/rate"
+
 	"github.com/gossip/gossip/agent/internal/entries/kv"
 	"github.com/gossip/gossip/agent/internal/sites/record"
-	"github.com/gossip/gossip/agent/rate"
 )
 
 const (
@@ -29,7 +30,7 @@ type writer struct {
 
 	queue  []queued // nodes that may differ, oldest first
 	queued map[string]bool
-	rate   rate.Bucket
+	rate   *rate.Limiter
 
 	limit    int  // of the copy, in bytes
 	room     int  // at least this much of limit is left after all changes; negative if that is unknown
@@ -45,8 +46,9 @@ type queued struct {
 func (w *writer) setLimits(size, perSecond int) {
 	w.limit = size
 	w.forgetSize()
-	w.rate.PerSecond = float64(perSecond)
-	w.rate.Burst = float64(burstTime * perSecond)
+	if w.rate == nil || w.rate.Limit() != rate.Limit(perSecond) {
+		w.rate = rate.NewLimiter(rate.Limit(perSecond), burstTime*perSecond)
+	}
 }
 
 // forgetSize makes the next call of fits measure the copy again.
@@ -139,7 +141,7 @@ func (w *writer) write(now time.Time) (written int, limited bool, err error) {
 		// Take as many of them as the batch and the rate allow.
 		taken := 0
 		for taken < len(writes) && len(batch)+taken < batchSize {
-			if allowed := w.rate.Take(now, 1); !allowed {
+			if allowed := w.rate.AllowN(now, 1); !allowed {
 				break
 			}
 			taken++

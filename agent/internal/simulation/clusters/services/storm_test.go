@@ -9,11 +9,12 @@ import (
 	"testing/synctest"
 	"time"
 
+	"golang.org/x/time/rate"
+
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/simulation/clustertest"
 	"github.com/gossip/gossip/agent/internal/simulation/inmemory"
 	"github.com/gossip/gossip/agent/internal/view"
-	"github.com/gossip/gossip/agent/rate"
 	"github.com/gossip/gossip/agent/service"
 )
 
@@ -106,11 +107,11 @@ func TestOverloadOnlyDelays(t *testing.T) {
 		}
 		time.Sleep(10 * time.Second)
 		// A host receives 150 packets a second, for 640 changes. The network asks twice about each.
-		capacity := map[netip.AddrPort]*rate.Bucket{}
+		capacity := map[netip.AddrPort]*rate.Limiter{}
 		for i := range n {
-			capacity[inmemory.Addr(i)] = &rate.Bucket{PerSecond: 2 * 150, Burst: 2 * 150}
+			capacity[inmemory.Addr(i)] = rate.NewLimiter(2*150, 2*150)
 		}
-		b.Net.Drop(func(_, to netip.AddrPort) bool { return !capacity[to].Take(time.Now(), 1) })
+		b.Net.Drop(func(_, to netip.AddrPort) bool { return !capacity[to].Allow() })
 
 		behind := func() (instances int) {
 			synctest.Wait()
