@@ -7,7 +7,7 @@ import (
 
 func TestNesting(t *testing.T) {
 	t.Parallel()
-	many := func(s string) string { return strings.Repeat(s, 200_000) }
+	many := func(s string) string { return strings.Repeat(s, 20_000) }
 	for _, src := range []string{
 		many("["), many("("), many("{a="), many(`"${`), many("-"), many("!"), many("1+"), many("1==1?1:"), "a" + many("[0]"),
 		`"` + many("%{if true}"), "<<E\nE2 ${" + many("("), `"\\" ` + many("["), "/* \" */" + many("["), "<<E\n\"\nE\nb = " + many("["),
@@ -16,9 +16,6 @@ func TestNesting(t *testing.T) {
 		if err == nil || !strings.HasPrefix(err.Error(), "c.hcl:") || !strings.HasSuffix(err.Error(), "nested more than 100 deep") {
 			t.Errorf("%.20q: %.200v", src, err)
 		}
-	}
-	if _, err := Parse("c.JSON", []byte("{\"${\":\n"+many("["))); err == nil || !strings.HasPrefix(err.Error(), "c.JSON:2: blocks") {
-		t.Errorf("JSON: %.200v", err)
 	}
 	for _, src := range []string{
 		`"%s"`, `"\"%s"`, "1 # %s", "1 // %s", "/* %s */ 1", "<<-E\n%s\n  E", `"$${%s"`, `"${"%s"}"`,
@@ -31,16 +28,32 @@ func TestNesting(t *testing.T) {
 	}
 }
 
-func TestTooManyTokens(t *testing.T) {
+func TestNestingOfJSON(t *testing.T) {
 	t.Parallel()
-	for _, item := range []string{"0,", "a ", "\n", "#\n", `"",`} {
-		_, err := Parse("c.hcl", []byte("a = ["+strings.Repeat(item, maxTokens)))
-		if err == nil || !strings.Contains(err.Error(), "more than 500000 words and signs") {
-			t.Errorf("%q: %.200v", item, err)
+	deep := strings.Repeat("[", maxFileSize-20)
+	for start, want := range map[string]string{
+		"{\"${\":\n": "c.JSON:2: invalid character '[' exceeded max depth",
+		"[\"\n,":     `c.JSON:1: invalid character '\n' in string literal`,
+	} {
+		if _, err := Parse("c.JSON", []byte(start+deep)); err == nil || err.Error() != want {
+			t.Errorf("%q: %.200v", start, err)
 		}
 	}
-	many := strings.Repeat("a, ", maxTokens)
-	if err := checkNesting(text{"c.hcl", []byte(`a = "` + many + `" # ` + many)}); err != nil {
-		t.Errorf("string and comment: %v", err)
+	if err := checkBeforeParsing(text{"c.json", []byte(`["` + deep + `"]`)}); err != nil {
+		t.Errorf("brackets in a string: %v", err)
+	}
+}
+
+func TestSizeLimit(t *testing.T) {
+	t.Parallel()
+	comment := strings.Repeat("#", maxFileSize)
+	if err := checkBeforeParsing(text{"c.hcl", []byte(comment)}); err != nil {
+		t.Errorf("at the limit: %v", err)
+	}
+	for _, name := range []string{"c.hcl", "c.json"} {
+		_, err := Parse(name, []byte(comment+"\n"))
+		if err == nil || err.Error() != name+": it is larger than the limit of 1 MiB; split the file" {
+			t.Errorf("%s: %.200v", name, err)
+		}
 	}
 }
