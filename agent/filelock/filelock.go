@@ -1,6 +1,10 @@
 // Package filelock makes sure that only one process at a time uses a file that it keeps up to date.
 // The lock is held by the operating system and ends with the process, so nothing has to be cleaned up
 // after a crash.
+//
+// gofrs/flock cannot replace this package. On Windows it locks the first byte of the file, and
+// released versions lock the byte at 4 GiB. In a test of its version 0.13.2 under Wine, both held
+// the lock at once, whichever came first. On Unix, it would replace only two calls.
 package filelock
 
 import (

@@ -96,3 +96,30 @@ func TestNoFolder(t *testing.T) {
 		t.Errorf("Acquire = %v, want that the folder does not exist", err)
 	}
 }
+
+// TestExcludesOtherVersions: two versions can run on one host during an upgrade. They exclude each
+// other only if they lock the same bytes of the same file with the same call.
+func TestExcludesOtherVersions(t *testing.T) {
+	t.Parallel()
+	path := filepath.Join(t.TempDir(), "snap")
+	lock, err := filelock.Acquire(path, "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	other, err := os.OpenFile(path+".lock", os.O_RDWR, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = other.Close() }()
+	if lockAsOtherVersions(other) == nil {
+		t.Error("another version got the lock that this version holds")
+	}
+
+	if err := errors.Join(lock.Release(), lockAsOtherVersions(other)); err != nil {
+		t.Fatal(err)
+	}
+	var held *filelock.HeldError
+	if _, err := filelock.Acquire(path, ""); !errors.As(err, &held) {
+		t.Errorf("Acquire while another version holds the lock = %v", err)
+	}
+}
