@@ -1,6 +1,13 @@
 // Package tsig signs and verifies DNS messages with shared secrets (TSIG, RFC 8945). It works on
 // packets, for clients and servers, and supports the multi-message answers of zone transfers. It
 // does no I/O; the time is an argument.
+//
+// TsigVerify and TsigGenerate of miekg/dns 1.1.74 cannot replace this package:
+//   - They reject a zone transfer with unsigned messages between signed ones, which a client must
+//     accept (section 5.3.1), and every signed answer with the code NOTAUTH.
+//   - They accept data after the signature, which it does not cover.
+//   - They sign no packet, so each answer would be unpacked and packed again. In BenchmarkSign, that
+//     takes 3 times as long for one record, and 17 times as long for 500.
 package tsig
 
 import (

@@ -322,3 +322,36 @@ func FuzzVerifyRequest(f *testing.F) {
 		_, _ = NewExchange(key).Verify(packet, now)
 	})
 }
+
+// BenchmarkSign compares the signing of a packed answer with what the DNS library needs for that.
+func BenchmarkSign(b *testing.B) {
+	key, _ := ring(b, "a").Key("a")
+	now := time.Now()
+	for _, records := range []int{1, 500} {
+		m := new(dns.Msg).SetReply(query(b))
+		m.Compress = true
+		for i := range records {
+			header := dns.RR_Header{Name: fmt.Sprintf("web-%d.node.gossip.", i), Rrtype: dns.TypeA, Class: dns.ClassINET}
+			m.Answer = append(m.Answer, &dns.A{Hdr: header, A: []byte{10, 0, 0, 1}})
+		}
+		packet := pack(b, m)
+
+		b.Run(fmt.Sprintf("records=%d/package", records), func(b *testing.B) {
+			for b.Loop() {
+				NewExchange(key).Sign(packet, now)
+			}
+		})
+		b.Run(fmt.Sprintf("records=%d/library", records), func(b *testing.B) {
+			for b.Loop() {
+				m := &dns.Msg{Compress: true}
+				if err := m.Unpack(packet); err != nil {
+					b.Fatal(err)
+				}
+				m.SetTsig("a.", dns.HmacSHA256, fudge, now.Unix())
+				if _, _, err := dns.TsigGenerate(m, secret, "", false); err != nil {
+					b.Fatal(err)
+				}
+			}
+		})
+	}
+}
