@@ -4,6 +4,8 @@ import (
 	"strings"
 
 	"github.com/hashicorp/go-hclog"
+
+	"github.com/gossip/gossip/agent/internal/system/phrase"
 )
 
 // Audit logs changes and refusals, one line each. It gets names, and never values or errors of
@@ -26,7 +28,7 @@ func (a Audit) Changed(c Caller, operation string, ok bool, names ...string) {
 	args := append(c.fields(), "operation", operation)
 	var shown []string
 	for _, name := range names[:min(len(names), maxNames)] {
-		shown = append(shown, shorten(name))
+		shown = append(shown, phrase.Cut(name, maxNameLength))
 	}
 	if text := strings.Join(shown, ", "); text != "" {
 		args = append(args, "name", text)
@@ -45,7 +47,7 @@ func (a Audit) Changed(c Caller, operation string, ok bool, names ...string) {
 // Refused logs a request that a caller was not allowed to make.
 func (a Audit) Refused(c Caller, request, reason string) {
 	if a.Log != nil {
-		a.Log.Warn("refused", append(c.fields(), "request", shorten(request), "reason", reason)...)
+		a.Log.Warn("refused", append(c.fields(), "request", phrase.Cut(request, maxNameLength), "reason", reason)...)
 	}
 }
 
@@ -54,11 +56,4 @@ func (c Caller) fields() []any {
 		return []any{"caller", c.Name}
 	}
 	return []any{"caller", c.Name, "client", c.Addr}
-}
-
-func shorten(name string) string {
-	if len(name) <= maxNameLength {
-		return name
-	}
-	return strings.ToValidUTF8(name[:maxNameLength], "") + "..."
 }

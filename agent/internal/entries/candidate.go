@@ -8,6 +8,7 @@ import (
 
 	"github.com/gossip/gossip/agent/internal/entries/kv"
 	"github.com/gossip/gossip/agent/internal/entries/kvhandler"
+	"github.com/gossip/gossip/agent/internal/system/phrase"
 )
 
 // Stable returns the entries as all agents have them, without the candidates of this one.
@@ -119,7 +120,7 @@ func (s *Store) AwaitHandlers(ctx context.Context, key string) error {
 		var unfinishedErr error
 		stamp := s.Get(key).Stamp()
 		for _, r := range s.handlers.Status(key) {
-			command := shorten(r.Command, maxHandlerCommand)
+			command := phrase.Cut(r.Command, maxHandlerCommand)
 			hasOtherVersion := !r.Stamp.Matches(stamp)
 			switch {
 			case r.Blocked != "":
@@ -127,7 +128,7 @@ func (s *Store) AwaitHandlers(ctx context.Context, key string) error {
 			case hasOtherVersion || r.State == kvhandler.Waiting || r.State == kvhandler.Running:
 				unfinishedErr = &HandlerError{command, "has not finished in time"}
 			case r.State == kvhandler.Failed:
-				return &HandlerError{command, "failed: " + shorten(r.Output, maxFailureOutput)}
+				return &HandlerError{command, "failed: " + phrase.Cut(r.Output, maxFailureOutput)}
 			}
 		}
 		if unfinishedErr == nil {

@@ -12,6 +12,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/entries/kv"
 	"github.com/gossip/gossip/agent/internal/entries/kvhandler"
 	"github.com/gossip/gossip/agent/internal/system/life"
+	"github.com/gossip/gossip/agent/internal/system/phrase"
 	"github.com/gossip/gossip/agent/safefile"
 )
 
@@ -160,7 +161,7 @@ func (c *CatchUp) await(ctx context.Context) bool {
 		case notReadyErr == nil:
 			return true
 		case c.reason != "": // the host is out of traffic, and stays out until the store is ready
-			c.hold(HoldReason + ": " + shorten(notReadyErr.Error(), maxHandlerOutput))
+			c.hold(HoldReason + ": " + phrase.Cut(notReadyErr.Error(), maxHandlerOutput))
 		default: // after a mere restart, the host takes traffic while the store gets ready
 			c.touch(time.Now())
 		}
@@ -247,9 +248,9 @@ func describeHold(open []kvhandler.Open) string {
 	switch {
 	case failedKey != "":
 		return fmt.Sprintf("%s: that of %q fails; 'gossip kv status' with this key shows why",
-			HoldReason, shorten(failedKey, maxHandlerCommand))
+			HoldReason, phrase.Cut(failedKey, maxHandlerCommand))
 	case !slices.ContainsFunc(open, hasOtherKey):
-		return fmt.Sprintf("%s: that of %q has not finished", HoldReason, shorten(open[0].Key, maxHandlerCommand))
+		return fmt.Sprintf("%s: that of %q has not finished", HoldReason, phrase.Cut(open[0].Key, maxHandlerCommand))
 	}
 	return HoldReason
 }

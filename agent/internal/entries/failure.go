@@ -1,6 +1,9 @@
 package entries
 
-import "github.com/gossip/gossip/agent/internal/entries/kvhandler"
+import (
+	"github.com/gossip/gossip/agent/internal/entries/kvhandler"
+	"github.com/gossip/gossip/agent/internal/system/phrase"
+)
 
 // maxFailureOutput has room for the end of the log of a container, which shows why a deploy has failed.
 const maxFailureOutput = 600
@@ -11,7 +14,7 @@ func (s *Store) HandlerFailure(key string) string {
 	stamp := s.Get(key).Stamp()
 	for _, r := range s.handlers.Status(key) {
 		if r.Stamp.Matches(stamp) && (r.State == kvhandler.Failed || r.Again) {
-			return shorten(r.Output, maxFailureOutput)
+			return phrase.Cut(r.Output, maxFailureOutput)
 		}
 	}
 	return ""

@@ -2,13 +2,13 @@ package entries
 
 import (
 	"encoding/json"
-	"strings"
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/cluster/peer"
 	"github.com/gossip/gossip/agent/internal/entries/kv"
 	"github.com/gossip/gossip/agent/internal/entries/kvhandler"
+	"github.com/gossip/gossip/agent/internal/system/phrase"
 	"github.com/gossip/gossip/agent/internal/wire"
 )
 
@@ -60,7 +60,7 @@ func (s *Store) Status(key string) Status {
 			status.Conflict = err.Error()
 		}
 		if _, err := s.Saved(); err != nil {
-			status.Unsaved = shorten(err.Error(), maxHandlerOutput)
+			status.Unsaved = phrase.Cut(err.Error(), maxHandlerOutput)
 		}
 		return status
 	}
@@ -82,9 +82,9 @@ func (s *Store) Status(key string) Status {
 			r.State = kvhandler.Failed
 		}
 		status.Handlers = append(status.Handlers, HandlerStatus{
-			Command: shorten(r.Command, maxHandlerCommand),
+			Command: phrase.Cut(r.Command, maxHandlerCommand),
 			State:   r.State,
-			Output:  shorten(r.Output, maxHandlerOutput),
+			Output:  phrase.Cut(r.Output, maxHandlerOutput),
 			Took:    r.Took,
 		})
 	}
@@ -94,16 +94,9 @@ func (s *Store) Status(key string) Status {
 // Handlers describes the entry handlers of this agent for other agents.
 func (s *Store) Handlers() (list []api.KVReader) {
 	for _, spec := range s.handlers.Specs() {
-		list = append(list, api.KVReader{Command: shorten(spec.Command, maxHandlerCommand), Prefixes: spec.Prefixes})
+		list = append(list, api.KVReader{Command: phrase.Cut(spec.Command, maxHandlerCommand), Prefixes: spec.Prefixes})
 	}
 	return list
-}
-
-func shorten(text string, limit int) string {
-	if len(text) <= limit {
-		return text
-	}
-	return strings.ToValidUTF8(text[:limit-3], "") + "..."
 }
 
 // AnswerStatus answers another agent's question for the Status of a key.
@@ -132,13 +125,13 @@ func (status Status) encode(room int) ([]byte, error) {
 	for i := range status.Handlers {
 		status.Handlers[i].Output = ""
 	}
-	status.FailingKey = shorten(status.FailingKey, maxHandlerCommand)
+	status.FailingKey = phrase.Cut(status.FailingKey, maxHandlerCommand)
 	if status.Conflict != "" {
-		status.Conflict = shorten(status.Conflict, 2*maxHandlerOutput)
+		status.Conflict = phrase.Cut(status.Conflict, 2*maxHandlerOutput)
 		status.Problems = nil
 	}
 	if len(status.Problems) > 0 {
-		status.Problems = []string{shorten(status.Problems[0], 2*maxHandlerOutput)}
+		status.Problems = []string{phrase.Cut(status.Problems[0], 2*maxHandlerOutput)}
 	}
 	return json.Marshal(status)
 }

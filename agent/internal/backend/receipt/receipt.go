@@ -10,10 +10,10 @@ import (
 	"strings"
 	"sync"
 	"time"
-	"unicode/utf8"
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/event"
+	"github.com/gossip/gossip/agent/internal/system/phrase"
 	"github.com/gossip/gossip/agent/internal/wire/lamport"
 )
 
@@ -181,7 +181,7 @@ func (t *Store) Ended(e event.Event, command string, took time.Duration, err err
 	t.change(e, command, api.HandlerRunning, func(r *api.HandlerRun) {
 		r.State = api.HandlerOK
 		r.Took = api.Duration(took)
-		r.Output = strings.Clone(shorten(output))
+		r.Output = strings.Clone(phrase.Cut(output, maxText))
 		if err == nil {
 			return
 		}
@@ -271,15 +271,3 @@ func statusOf(runs []api.HandlerRun) string {
 
 // maxText is the maximum length of a command, an error or a line of output in a receipt, in bytes.
 const maxText = 160
-
-// shorten cuts text to maxText bytes, between two characters.
-func shorten(text string) string {
-	if len(text) <= maxText {
-		return text
-	}
-	cut := maxText
-	for cut > 0 && !utf8.RuneStart(text[cut]) {
-		cut--
-	}
-	return text[:cut] + "…"
-}

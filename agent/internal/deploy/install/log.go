@@ -183,7 +183,7 @@ func endOfLog(log, prefix string, shares int) (text string) {
 	}
 
 	for _, line := range slices.Backward(lines[max(0, len(lines)-logLines/shares):]) {
-		line = prefix + shorten(line) + "\n"
+		line = prefix + cutMiddle(line) + "\n"
 		if len(line)+len(text) > logBytes/shares {
 			break
 		}

@@ -36,7 +36,7 @@ func fitLog(log string, room int) string {
 
 	var b strings.Builder
 	for line := range strings.Lines(log) {
-		b.WriteString(shorten(line))
+		b.WriteString(cutMiddle(line))
 	}
 
 	log = b.String()

@@ -79,10 +79,10 @@ func (p policy) warnings(f *plan.Findings) (list []string) {
 		if p.Forced {
 			o.Problem = "-force has accepted that " + o.Problem
 		}
-		list = append(list, shorten(o.Problem))
+		list = append(list, cutMiddle(o.Problem))
 	}
 	for _, text := range f.Warnings {
-		list = append(list, shorten(text))
+		list = append(list, cutMiddle(text))
 	}
 	return list
 }

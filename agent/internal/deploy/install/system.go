@@ -152,14 +152,14 @@ func tail(output string) (text string) {
 		case len(line)+len(text) < maxTail:
 			text = line + " | " + text
 		default:
-			return shorten(text)
+			return cutMiddle(text)
 		}
 	}
-	return shorten(cmp.Or(text, "no output"))
+	return cutMiddle(cmp.Or(text, "no output"))
 }
 
-// shorten keeps both ends of a long line: some programs begin with the cause, and others end with it.
-func shorten(line string) string {
+// cutMiddle keeps both ends of a long line: some programs begin with the cause, and others end with it.
+func cutMiddle(line string) string {
 	if utf8.RuneCountInString(line) <= maxTail {
 		return line
 	}

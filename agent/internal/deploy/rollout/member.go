@@ -4,13 +4,13 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/deploy/rollout/decide"
 	"github.com/gossip/gossip/agent/internal/entries"
 	"github.com/gossip/gossip/agent/internal/entries/kv"
+	"github.com/gossip/gossip/agent/internal/system/phrase"
 	"github.com/gossip/gossip/agent/internal/update"
 	"github.com/gossip/gossip/agent/internal/view"
 )
@@ -174,7 +174,7 @@ func (w *member) ended(o outcome) decide.Host {
 	h := o.Host
 	h.Done = true
 	if o.err != nil {
-		h.Error = shorten(o.err.Error())
+		h.Error = phrase.Cut(o.err.Error(), maxError)
 	}
 	if _, ofHandler := errors.AsType[*entries.HandlerError](o.err); ofHandler {
 		h.PublicError = decide.HandlerFailed
@@ -183,13 +183,6 @@ func (w *member) ended(o outcome) decide.Host {
 		h.Isolated = w.cfg.Now()
 	}
 	return h
-}
-
-func shorten(text string) string {
-	if len(text) > maxError {
-		return strings.ToValidUTF8(text[:maxError], "") + "..."
-	}
-	return text
 }
 
 // host returns what decide.Next needs to know about this agent. h has the result of the phase's

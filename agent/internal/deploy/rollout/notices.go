@@ -7,6 +7,7 @@ import (
 
 	"github.com/gossip/gossip/agent/internal/deploy/rollout/decide"
 	"github.com/gossip/gossip/agent/internal/deploy/rollout/force"
+	"github.com/gossip/gossip/agent/internal/system/phrase"
 )
 
 // wait is why a member or a driver cannot continue yet.
@@ -47,7 +48,7 @@ func signal(c chan<- struct{}) {
 func (n *pendingNotices) wait(code, text string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if next := (wait{code, shorten(text)}); next != n.waits {
+	if next := (wait{code, phrase.Cut(text, maxError)}); next != n.waits {
 		n.waits = next
 		signal(n.changed)
 	}
@@ -58,7 +59,7 @@ func (n *pendingNotices) warn(texts ...string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for _, text := range texts {
-		text = shorten(text)
+		text = phrase.Cut(text, maxError)
 		if text != "" && !slices.Contains(n.warnings, text) {
 			n.warnings = append(n.warnings, text)
 			signal(n.changed)

@@ -10,6 +10,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/cluster/peer"
 	"github.com/gossip/gossip/agent/internal/deploy/rollout/decide"
 	"github.com/gossip/gossip/agent/internal/system/life"
+	"github.com/gossip/gossip/agent/internal/system/phrase"
 	"github.com/gossip/gossip/agent/internal/update/balancer"
 )
 
@@ -92,7 +93,7 @@ func (d *driver) addSample(s sample, r decide.Rollout) {
 	maps.DeleteFunc(d.latest, func(host string, _ sample) bool { return !slices.Contains(hosts, host) })
 
 	flows, problems := d.latestFlows(r.Plan.Options.Service, hosts)
-	d.decider.Count(r, counters, shorten(strings.Join(problems, "; ")))
+	d.decider.Count(r, counters, phrase.Cut(strings.Join(problems, "; "), maxError))
 	d.decider.Track(r, flows, time.Now())
 }
 

@@ -1,4 +1,4 @@
-// Package phrase puts lists and arguments of commands into messages.
+// Package phrase puts lists, long texts and arguments of commands into messages.
 package phrase
 
 import (
@@ -21,6 +21,16 @@ func Shorten(items []string, most int) []string {
 		return items
 	}
 	return append(items[:most:most], fmt.Sprintf("%d more", len(items)-most))
+}
+
+// Cut returns text if it has at most limit bytes. Otherwise it returns the beginning and "...", in at
+// most limit bytes and without splitting a character. limit must be at least 3.
+func Cut(text string, limit int) string {
+	const ellipsis = "..."
+	if len(text) <= limit {
+		return text
+	}
+	return strings.ToValidUTF8(text[:limit-len(ellipsis)], "") + ellipsis
 }
 
 // Some joins up to mostNames names with commas, and adds "and N more" for the others.

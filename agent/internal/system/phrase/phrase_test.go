@@ -33,3 +33,12 @@ func TestRelease(t *testing.T) {
 		}
 	}
 }
+
+func TestCut(t *testing.T) {
+	t.Parallel()
+	for text, want := range map[string]string{"": "", "abcdef": "abcdef", "abcdefg": "abc...", "abéefg": "ab..."} {
+		if got := Cut(text, 6); got != want {
+			t.Errorf("%q: got %q, want %q", text, got, want)
+		}
+	}
+}
