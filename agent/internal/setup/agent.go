@@ -10,6 +10,7 @@ import (
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/client"
+	"github.com/gossip/gossip/agent/internal/system/life"
 	"github.com/gossip/gossip/agent/invitation"
 )
 
@@ -75,7 +76,7 @@ func (h host) contact(ctx context.Context, seeds []string) (stop func()) {
 	if len(seeds) > 0 {
 		running.Go(func() {
 			// The pause comes first, so that the saved members have time to answer.
-			for Pause(ctx, seedPause) {
+			for life.Sleep(ctx, seedPause) == nil {
 				cfg := h.connection()
 				if s, _ := askAgent(ctx, cfg); s.alive != 1 {
 					continue // the agent does not answer, or has found a member

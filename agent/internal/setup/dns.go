@@ -16,6 +16,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/config"
 	"github.com/gossip/gossip/agent/internal/dns/dnspath"
 	"github.com/gossip/gossip/agent/internal/dns/dnssnippet"
+	"github.com/gossip/gossip/agent/internal/system/life"
 	"github.com/gossip/gossip/dnsserver/dnsclient"
 )
 
@@ -155,7 +156,7 @@ func (h host) awaitDNS(ctx context.Context) (lastErr error) {
 		if i := slices.IndexFunc(findings, func(f api.Finding) bool { return f.Level == api.LevelFault }); i >= 0 {
 			lastErr = fmt.Errorf("%w: %s", lastErr, findings[i].Text)
 		}
-		if !Pause(limit, seedPause) {
+		if life.Sleep(limit, seedPause) != nil {
 			return lastErr
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/cluster/gossip"
 	"github.com/gossip/gossip/agent/internal/cluster/seed"
 	"github.com/gossip/gossip/agent/internal/config"
+	"github.com/gossip/gossip/agent/internal/system/life"
 	"github.com/gossip/gossip/agent/internal/system/phrase"
 )
 
@@ -92,7 +93,7 @@ func (h host) survey(ctx context.Context, d decision, opts Options) (survey, err
 		if isFirstFailure || InTime(limited) {
 			lastErr = err
 		}
-		if !Pause(limited, seedPause) {
+		if life.Sleep(limited, seedPause) != nil {
 			return survey{}, lastErr
 		}
 	}
@@ -190,16 +191,6 @@ func (h host) seedError(failures []error) error {
 	return fmt.Errorf("no %s answers (%s); start one, name another member with -seed, "+
 		"or add -no-wait to let the agent keep trying",
 		which, strings.Join(phrase.Shorten(texts, 3), "; "))
-}
-
-// Pause sleeps for d. It returns false at once if ctx ends.
-func Pause(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(d):
-		return true
-	}
 }
 
 // InTime reports whether ctx still has time. It also reads the clock, because a connection can time

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/gossip/gossip/agent/client"
+	"github.com/gossip/gossip/agent/internal/system/life"
 	"github.com/gossip/gossip/agent/internal/system/osservice"
 )
 
@@ -152,7 +153,7 @@ func (h host) awaitListening(ctx context.Context) error {
 		if h.agentEnded(ctx) {
 			return errEnded
 		}
-		if !Pause(ctx, AskPause) {
+		if life.Sleep(ctx, AskPause) != nil {
 			return fmt.Errorf("it does not answer at %s", h.agent.Addr)
 		}
 	}

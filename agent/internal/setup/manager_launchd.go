@@ -17,6 +17,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/gossip/gossip/agent/internal/system/life"
 	"github.com/gossip/gossip/agent/internal/system/osservice"
 )
 
@@ -133,7 +134,7 @@ func (l *launchd) await(ctx context.Context, verb string, done func(job) bool) e
 		if j, err := l.job(ctx); err != nil || done(j) {
 			return err
 		}
-		if !Pause(ctx, AskPause) {
+		if life.Sleep(ctx, AskPause) != nil {
 			return fmt.Errorf("launchd does not %s the job; see 'sudo launchctl print %s'", verb, launchdTarget)
 		}
 	}

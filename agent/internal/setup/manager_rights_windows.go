@@ -16,6 +16,7 @@ import (
 
 	"golang.org/x/sys/windows"
 
+	"github.com/gossip/gossip/agent/internal/system/life"
 	"github.com/gossip/gossip/agent/internal/system/osservice"
 )
 
@@ -140,7 +141,7 @@ func awaitUnused(program string) error {
 		if err == nil {
 			return f.Close()
 		}
-		if !errors.Is(err, windows.ERROR_SHARING_VIOLATION) || !Pause(ctx, AskPause) {
+		if !errors.Is(err, windows.ERROR_SHARING_VIOLATION) || life.Sleep(ctx, AskPause) != nil {
 			return err
 		}
 	}

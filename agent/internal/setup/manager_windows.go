@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sys/windows/svc/eventlog"
 	"golang.org/x/sys/windows/svc/mgr"
 
+	"github.com/gossip/gossip/agent/internal/system/life"
 	"github.com/gossip/gossip/agent/internal/system/osservice"
 )
 
@@ -276,7 +277,7 @@ func awaitState(ctx context.Context, s *mgr.Service, states ...svc.State) (svc.S
 		if err != nil || slices.Contains(states, status.State) {
 			return status.State, err
 		}
-		if !Pause(ctx, AskPause) {
+		if life.Sleep(ctx, AskPause) != nil {
 			return status.State, fmt.Errorf("its process %d does not respond", status.ProcessId)
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/client"
 	checks "github.com/gossip/gossip/agent/internal/registry/check"
+	"github.com/gossip/gossip/agent/internal/system/life"
 	svc "github.com/gossip/gossip/agent/service"
 )
 
@@ -38,7 +39,7 @@ func (s *ServiceRun) connect(ctx context.Context) error {
 		if s.Agent.Client, err = client.Dial(ctx, s.host.connection()); err == nil {
 			return s.Agent.read(ctx, s.Name)
 		}
-		if errors.Is(err, client.ErrAuth) || !Pause(ctx, AskPause) {
+		if errors.Is(err, client.ErrAuth) || life.Sleep(ctx, AskPause) != nil {
 			return fmt.Errorf("the agent does not answer: %w; see %s", err, s.host.manager.logHint())
 		}
 	}
@@ -130,7 +131,7 @@ func (s *ServiceRun) awaitResult(ctx context.Context) (instance *api.LocalServic
 				return instance
 			}
 		}
-		if !Pause(ctx, AskPause) {
+		if life.Sleep(ctx, AskPause) != nil {
 			return instance
 		}
 	}

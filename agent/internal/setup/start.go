@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent/client"
+	"github.com/gossip/gossip/agent/internal/system/life"
 )
 
 const (
@@ -191,7 +192,7 @@ func (h host) awaitReady(ctx context.Context, timeout time.Duration, needPeer bo
 		if !answered && h.agentEnded(ctx) {
 			return 0, errEnded
 		}
-		if !Pause(ctx, AskPause) {
+		if life.Sleep(ctx, AskPause) != nil {
 			return 0, lastErr
 		}
 	}

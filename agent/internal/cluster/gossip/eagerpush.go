@@ -1,6 +1,7 @@
 package gossip
 
 import (
+	"context"
 	"math/rand/v2"
 	"slices"
 	"sync"
@@ -9,6 +10,7 @@ import (
 	"github.com/hashicorp/go-metrics"
 	"golang.org/x/time/rate"
 
+	"github.com/gossip/gossip/agent/internal/system/life"
 	"github.com/gossip/gossip/agent/internal/wire"
 )
 
@@ -148,17 +150,17 @@ func (p *eagerPush) notify() {
 	}
 }
 
-// run sends queued messages until stop is closed.
-func (p *eagerPush) run(stop <-chan struct{}) {
+// run sends queued messages until ctx ends.
+func (p *eagerPush) run(ctx context.Context) {
 	for {
 		select {
 		case <-p.wake:
 		case <-p.copies.C:
-		case <-stop:
+		case <-ctx.Done():
 			return
 		}
 		for pause := p.sendPending(); pause > 0; pause = p.sendPending() {
-			if !sleep(pause, stop) {
+			if life.Sleep(ctx, pause) != nil {
 				return
 			}
 		}

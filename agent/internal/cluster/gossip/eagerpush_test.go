@@ -2,6 +2,7 @@ package gossip
 
 import (
 	"bytes"
+	"context"
 	"fmt"
 	"math"
 	"math/rand/v2"
@@ -155,14 +156,15 @@ func push(t *testing.T, nodes []*memberlist.Node, f func(*eagerPush)) (sent []re
 			time.Sleep(time.Millisecond)
 		})
 		p.metric = func(name string, n int) { counts[name] += n }
-		stop, done := make(chan struct{}), make(chan struct{})
+		ctx, stop := context.WithCancel(t.Context())
+		done := make(chan struct{})
 		go func() {
 			defer close(done)
-			p.run(stop)
+			p.run(ctx)
 		}()
 		f(p)
 		time.Sleep(time.Minute)
-		close(stop)
+		stop()
 		<-done
 	})
 	return sent, counts

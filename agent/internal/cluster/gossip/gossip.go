@@ -164,8 +164,9 @@ type Gossip struct {
 	// askForRefutations starts an exchange of state, unless there were too many; see limitAsks.
 	askForRefutations func(name, addr string)
 
-	mu       sync.Mutex // guards the step from running to stopping
-	stop     chan struct{}
+	mu       sync.Mutex      // guards the step from running to stopping
+	running  context.Context // ends when Stop begins
+	stop     context.CancelFunc
 	stopping sync.Once
 	stopped  sync.WaitGroup
 	err      error
@@ -200,6 +201,7 @@ func New(cfg Config) (*Gossip, error) {
 	ml.SkipInboundLabelCheck = true
 	ml.DeadNodeReclaimTime = cfg.ReclaimTime
 
+	running, stop := context.WithCancel(context.Background())
 	g := &Gossip{
 		cfg:      cfg,
 		ml:       ml,
@@ -209,7 +211,8 @@ func New(cfg Config) (*Gossip, error) {
 		joined:   make(chan struct{}, 1),
 		versions: make(chan struct{}, 1),
 		joining:  make(chan struct{}, 1),
-		stop:     make(chan struct{}),
+		running:  running,
+		stop:     stop,
 	}
 	if g.framing, err = newClusterFraming(cfg); err != nil {
 		return nil, fmt.Errorf("start gossip: %w", err)
@@ -236,7 +239,7 @@ func New(cfg Config) (*Gossip, error) {
 	g.starvation = starvation{
 		ml:      ml,
 		peers:   &g.peerList,
-		stop:    g.stop,
+		stop:    g.running.Done(),
 		slowed:  g.slowProbes,
 		changed: g.stretchSuspicions,
 		paced:   g.paceMassStart,
@@ -333,8 +336,8 @@ func (g *Gossip) Listen() (err error) {
 	g.filter.Start()
 
 	g.spawn(g.maintain)
-	g.spawn(func() { g.eagerPush.run(g.stop) })
-	g.spawn(func() { g.piggyback.run(g.stop) })
+	g.spawn(func() { g.eagerPush.run(g.running) })
+	g.spawn(func() { g.piggyback.run(g.running) })
 	return nil
 }
 
@@ -348,7 +351,7 @@ func (g *Gossip) maintain() {
 			g.queues.check(g.cfg.Log)
 		case <-g.versions:
 			g.reportVersions()
-		case <-g.stop:
+		case <-g.running.Done():
 			return
 		}
 	}
@@ -369,7 +372,7 @@ func (g *Gossip) spawn(f func()) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	select {
-	case <-g.stop:
+	case <-g.running.Done():
 		return false
 	default:
 		g.stopped.Go(f)
@@ -480,7 +483,7 @@ func (g *Gossip) Leave(timeout time.Duration) error {
 func (g *Gossip) Stop() error {
 	g.stopping.Do(func() {
 		g.mu.Lock()
-		close(g.stop)
+		g.stop()
 		g.mu.Unlock() // Shutdown waits for goroutines that call spawn
 		if g.listening.Load() {
 			g.err = g.list.Shutdown()

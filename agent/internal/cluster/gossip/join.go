@@ -86,7 +86,7 @@ func (g *Gossip) join(ctx context.Context, addrs []string, ignoreOld bool, verif
 		return r.n, r.err
 	case <-ctx.Done():
 		return 0, fmt.Errorf("join: %w", ctx.Err())
-	case <-g.stop:
+	case <-g.running.Done():
 		return 0, fmt.Errorf("join: %w", ErrStopped)
 	}
 }

@@ -29,4 +29,4 @@ func (g *Gossip) deadPacket(name string, incarnation uint32) []byte {
 }
 
 // deliverOwn passes a packet without a label to this agent's memberlist.
-func (g *Gossip) deliverOwn(packet []byte) { g.filter.Inject(packet, g.stop) }
+func (g *Gossip) deliverOwn(packet []byte) { g.filter.Inject(packet, g.running.Done()) }

@@ -1,6 +1,7 @@
 package gossip
 
 import (
+	"context"
 	"math/rand/v2"
 	"net"
 	"net/netip"
@@ -8,6 +9,8 @@ import (
 	"time"
 
 	"golang.org/x/time/rate"
+
+	"github.com/gossip/gossip/agent/internal/system/life"
 )
 
 // Limits of piggyback rounds. They suit single changes. When many members change at once, above all
@@ -70,10 +73,10 @@ func (c *piggyback) expedite() (done func()) {
 	return func() { c.waiting.Add(-1) }
 }
 
-// run sends extra pings, which carry queued gossip messages, until stop is closed. It sends one round
+// run sends extra pings, which carry queued gossip messages, until ctx ends. It sends one round
 // when messages are queued, and refuteRounds rounds when a member suspects this agent. It continues
 // for as long as a caller of expedite waits for its message to go out.
-func (c *piggyback) run(stop <-chan struct{}) {
+func (c *piggyback) run(ctx context.Context) {
 	if c.fanout == 0 {
 		return
 	}
@@ -89,7 +92,7 @@ func (c *piggyback) run(stop <-chan struct{}) {
 				c.ping(p)
 			}
 			rounds = refuteRounds
-		case <-stop:
+		case <-ctx.Done():
 			return
 		}
 
@@ -99,23 +102,13 @@ func (c *piggyback) run(stop <-chan struct{}) {
 		}
 
 		for n := 0; n < rounds || c.waiting.Load() > 0; n++ {
-			if n > 0 && !sleep(expeditePause, stop) {
+			if n > 0 && life.Sleep(ctx, expeditePause) != nil {
 				return
 			}
 			if hasPeers := c.round(n); !hasPeers {
 				break
 			}
 		}
-	}
-}
-
-// sleep returns false if stop is closed first.
-func sleep(d time.Duration, stop <-chan struct{}) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-stop:
-		return false
 	}
 }
 

@@ -1,6 +1,7 @@
 package gossip
 
 import (
+	"context"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -15,14 +16,15 @@ func rounds(t *testing.T, members int, f func(*piggyback)) (pings []time.Duratio
 		}
 		start := time.Now()
 		c := newPiggyback(&r, 3, func(peer) { pings = append(pings, time.Since(start)) })
-		stop, done := make(chan struct{}), make(chan struct{})
+		ctx, stop := context.WithCancel(t.Context())
+		done := make(chan struct{})
 		go func() {
 			defer close(done)
-			c.run(stop)
+			c.run(ctx)
 		}()
 		f(c)
 		synctest.Wait()
-		close(stop)
+		stop()
 		<-done
 	})
 	return pings
@@ -95,17 +97,18 @@ func TestCourierAnswers(t *testing.T) {
 		}
 		var pinged []string
 		c := newPiggyback(&r, 1, func(p peer) { pinged = append(pinged, p.name) })
-		stop, done := make(chan struct{}), make(chan struct{})
+		ctx, stop := context.WithCancel(t.Context())
+		done := make(chan struct{})
 		go func() {
 			defer close(done)
-			c.run(stop)
+			c.run(ctx)
 		}()
 		for range 100 * piggybackBurst {
 			c.suspected("v5-007")
 			c.suspected("stranger")
 			time.Sleep(time.Millisecond)
 		}
-		close(stop)
+		stop()
 		<-done
 		if len(pinged) == 0 || pinged[0] != "v5-007" {
 			t.Fatalf("pinged %v", pinged)

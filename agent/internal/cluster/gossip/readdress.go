@@ -9,6 +9,7 @@ import (
 
 	"github.com/gossip/gossip/agent/internal/cluster/gossip/mlprivate"
 	"github.com/gossip/gossip/agent/internal/cluster/state"
+	"github.com/gossip/gossip/agent/internal/system/life"
 )
 
 // Members accept another address for a name only after the name has failed or left. If the old
@@ -63,7 +64,7 @@ func (g *Gossip) replaceRun(incarnation uint32) {
 	leave := g.deadPacket(g.cfg.Name, incarnation)
 	g.deliverOwn(leave)
 	g.sendToAll(g.framing.AddLabel(leave))
-	if !sleep(g.ml.GossipInterval, g.stop) { // memberlist handles waiting alive messages before all others
+	if life.Sleep(g.running, g.ml.GossipInterval) != nil { // memberlist handles waiting alive messages before all others
 		return
 	}
 	if alive := g.alivePacket(); alive != nil {

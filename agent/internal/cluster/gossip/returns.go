@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent/internal/cluster/state"
+	"github.com/gossip/gossip/agent/internal/system/life"
 )
 
 // A host that changes sides during a partition reports the members of its old side as alive, and
@@ -115,7 +116,7 @@ func (g *Gossip) verifyReturn(n state.Node, waits func() bool, accept func()) {
 	g.spawn(func() {
 		end := time.Now().Add(returnProbes * g.ml.ProbeInterval)
 		for !answers() && time.Now().Before(end) {
-			if !sleep(g.ml.ProbeInterval, g.stop) || !waits() {
+			if life.Sleep(g.running, g.ml.ProbeInterval) != nil || !waits() {
 				return
 			}
 		}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/gossip/gossip/agent/internal/cluster/gossip/mlprivate"
 	"github.com/gossip/gossip/agent/internal/cluster/state"
+	"github.com/gossip/gossip/agent/internal/system/life"
 )
 
 // An agent that returns from a short partition still gossips the failures that it has declared.
@@ -91,11 +92,11 @@ func (g *Gossip) verifyFailure(n state.Node, declaredHere bool, unrefuted func()
 // awaitRefutation is for a member that is reported as failed, but answers. It gives the member's
 // refutation time to arrive, and fetches it if it does not.
 func (g *Gossip) awaitRefutation(unrefuted func() bool) {
-	if !sleep(g.ml.ProbeInterval, g.stop) || !unrefuted() {
+	if life.Sleep(g.running, g.ml.ProbeInterval) != nil || !unrefuted() {
 		return
 	}
 	g.fetchRefutations()
-	sleep(g.ml.ProbeTimeout, g.stop)
+	_ = life.Sleep(g.running, g.ml.ProbeTimeout)
 }
 
 // hostIsSilent reports whether two short attempts to connect have failed while this agent ran on time.
@@ -132,7 +133,7 @@ func (g *Gossip) outwaitStarvation(n state.Node, unrefuted func() bool) {
 		}
 
 		pause := min(time.Duration(slowdown)*g.ml.ProbeInterval, time.Until(end))
-		if !sleep(pause, g.stop) || !unrefuted() {
+		if life.Sleep(g.running, pause) != nil || !unrefuted() {
 			return
 		}
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/cluster/advertise"
 	"github.com/gossip/gossip/agent/internal/config"
 	"github.com/gossip/gossip/agent/internal/sites"
+	"github.com/gossip/gossip/agent/internal/system/life"
 	"github.com/gossip/gossip/agent/internal/view"
 	"github.com/gossip/gossip/dnsserver"
 	"github.com/gossip/gossip/dnsserver/dnssec"
@@ -298,7 +299,7 @@ func (b *Bridge) follow(newer sites.Changes) {
 		if rest <= 0 {
 			continue
 		}
-		if !b.sleep(rest) {
+		if life.Sleep(b.ctx, rest) != nil {
 			return
 		}
 	}
@@ -332,18 +333,6 @@ func (b *Bridge) catchUp() {
 		case b.wanted <- struct{}{}:
 		default: // a signal is already pending
 		}
-	}
-}
-
-// sleep waits for d. It returns false if the bridge is closed first.
-func (b *Bridge) sleep(d time.Duration) bool {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-b.ctx.Done():
-		return false
-	case <-timer.C:
-		return true
 	}
 }
 

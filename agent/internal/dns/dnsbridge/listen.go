@@ -12,6 +12,7 @@ import (
 
 	"github.com/gossip/gossip/agent/internal/config"
 	"github.com/gossip/gossip/agent/internal/system/errno"
+	"github.com/gossip/gossip/agent/internal/system/life"
 )
 
 // This file opens the sockets, and hands them to the next run, so that lookups wait during a
@@ -131,7 +132,7 @@ func (a address) mayChange() bool { return a.err != nil || a.isTemplate() }
 // or when the bridge is closed.
 func (b *Bridge) followAddrs() {
 	for slices.ContainsFunc(*b.addrs.Load(), address.mayChange) {
-		if !b.sleep(listenInterval) {
+		if life.Sleep(b.ctx, listenInterval) != nil {
 			return
 		}
 

@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent/internal/simulation/netns"
+	"github.com/gossip/gossip/agent/internal/system/life"
 )
 
 // section is a table of the page.
@@ -336,12 +337,7 @@ func parse(all []section, args []string) (s settings, names []string, err error)
 }
 
 // sleep returns early if the test is interrupted.
-func (b *bench) sleep(d time.Duration) {
-	select {
-	case <-time.After(d):
-	case <-b.ctx.Done():
-	}
-}
+func (b *bench) sleep(d time.Duration) { _ = life.Sleep(b.ctx, d) }
 
 // inParallel runs f for all items at the same time.
 func inParallel[T any](items []T, f func(T) error) error {

@@ -3,6 +3,8 @@ package strain
 import (
 	"context"
 	"time"
+
+	"github.com/gossip/gossip/agent/internal/system/life"
 )
 
 // parts is the number of timers that measure a time limit. A pause costs at most one of them.
@@ -26,7 +28,7 @@ func (e *Extensions) Grant(lost, limit time.Duration) time.Duration {
 func WithTimeout(ctx context.Context, limit time.Duration, cause error) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	go func() {
-		timedOut := countDown(limit, func(d time.Duration) bool { return sleep(ctx, d) })
+		timedOut := countDown(limit, func(d time.Duration) bool { return life.Sleep(ctx, d) == nil })
 		if timedOut {
 			cancel(cause)
 		}
@@ -47,13 +49,4 @@ func countDown(limit time.Duration, wait func(time.Duration) bool) bool {
 		left += extensions.Grant(lost, part) - part
 	}
 	return true
-}
-
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-ctx.Done():
-		return false
-	}
 }
