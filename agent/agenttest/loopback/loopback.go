@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/gossip/gossip/agent/internal/system/errno"
+	"github.com/gossip/gossip/agent/x/errno"
 )
 
 // The ports are below the range that systems use for outgoing connections and for port 0 (32768 and

@@ -7,7 +7,7 @@ import (
 	"runtime"
 	"testing"
 
-	"github.com/gossip/gossip/agent/internal/system/errno"
+	"github.com/gossip/gossip/agent/x/errno"
 )
 
 func TestFreeAddr(t *testing.T) {

@@ -13,7 +13,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/frontend/httpserver"
 	"github.com/gossip/gossip/agent/internal/frontend/ui"
 	"github.com/gossip/gossip/agent/internal/frontend/webapi"
-	"github.com/gossip/gossip/agent/internal/system/errno"
+	"github.com/gossip/gossip/agent/x/errno"
 )
 
 // StartHTTP serves Consul's API, the web page and the monitoring endpoints on the HTTP and HTTPS

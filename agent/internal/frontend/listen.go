@@ -9,8 +9,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/gossip/gossip/agent/internal/system/errno"
 	"github.com/gossip/gossip/agent/internal/system/localuser"
+	"github.com/gossip/gossip/agent/x/errno"
 )
 
 // listen opens HOST:PORT or unix://PATH for HTTP or RPC clients.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/gossip/gossip/agent/internal/access"
 	"github.com/gossip/gossip/agent/internal/frontend/rpc"
-	"github.com/gossip/gossip/agent/internal/system/errno"
+	"github.com/gossip/gossip/agent/x/errno"
 )
 
 // StartRPC starts the RPC listener, and the one with TLS if it is set. The agent quits when a

@@ -49,7 +49,7 @@ func TestImports(t *testing.T) {
 					}
 				case "dnsserver/zone":
 					// for the DNS labels of members
-				case "agent/api", "agent/buildinfo", "agent/filelock", "agent/flags", "agent/format", "agent/guard", "agent/logqueue", "agent/safefile", "agent/service", "agent/textfile":
+				case "agent/api", "agent/buildinfo", "agent/filelock", "agent/flags", "agent/format", "agent/guard", "agent/logqueue", "agent/safefile", "agent/service", "agent/textfile", "agent/x/errno":
 				case "agent/agenttest/loopback":
 					if pkg != "internal/lbtest" {
 						t.Errorf("%s imports %s: it is for tests only", pkg, imp)

@@ -12,10 +12,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/gossip/gossip/agent/x/errno"
 	"github.com/gossip/gossip/lbsync/internal/config"
 	"github.com/gossip/gossip/lbsync/internal/control"
 	"github.com/gossip/gossip/lbsync/internal/decide"
-	"github.com/gossip/gossip/lbsync/internal/errno"
 	"github.com/gossip/gossip/lbsync/internal/pool"
 	"github.com/gossip/gossip/lbsync/internal/reconcile"
 )

@@ -11,10 +11,10 @@ import (
 	"slices"
 	"time"
 
+	"github.com/gossip/gossip/agent/x/errno"
 	"github.com/gossip/gossip/lbsync/internal/adapter"
 	"github.com/gossip/gossip/lbsync/internal/command"
 	"github.com/gossip/gossip/lbsync/internal/config"
-	"github.com/gossip/gossip/lbsync/internal/errno"
 	"github.com/gossip/gossip/lbsync/internal/generic"
 	"github.com/gossip/gossip/lbsync/internal/reload"
 )

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent/internal/cluster/peer"
-	"github.com/gossip/gossip/agent/internal/system/errno"
 	"github.com/gossip/gossip/agent/internal/view"
+	"github.com/gossip/gossip/agent/x/errno"
 )
 
 // This file has the request that makes a member connect to another one. The doctor also uses it, to

@@ -25,9 +25,9 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent/internal/cluster/peer"
-	"github.com/gossip/gossip/agent/internal/system/errno"
 	"github.com/gossip/gossip/agent/internal/system/life"
 	"github.com/gossip/gossip/agent/internal/view"
+	"github.com/gossip/gossip/agent/x/errno"
 )
 
 const (

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent/internal/cluster/peer"
-	"github.com/gossip/gossip/agent/internal/system/errno"
 	"github.com/gossip/gossip/agent/internal/view"
+	"github.com/gossip/gossip/agent/x/errno"
 )
 
 // sweepTimeouts is the time for a connection in Sweep, in probe timeouts. With the profile lan, the

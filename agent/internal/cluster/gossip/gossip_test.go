@@ -17,8 +17,8 @@ import (
 	"github.com/gossip/gossip/agent/agenttest/loopback"
 	"github.com/gossip/gossip/agent/internal/cluster/gossip/transport"
 	"github.com/gossip/gossip/agent/internal/cluster/state"
-	"github.com/gossip/gossip/agent/internal/system/errno"
 	"github.com/gossip/gossip/agent/internal/wire"
+	"github.com/gossip/gossip/agent/x/errno"
 )
 
 // recorder is an Inbox that keeps everything.

@@ -9,8 +9,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/gossip/gossip/agent/internal/system/errno"
 	"github.com/gossip/gossip/agent/internal/view/trust"
+	"github.com/gossip/gossip/agent/x/errno"
 )
 
 func TestRefusingHostIsNotSilent(t *testing.T) {

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent/internal/config"
-	"github.com/gossip/gossip/agent/internal/system/errno"
 	"github.com/gossip/gossip/agent/internal/system/life"
+	"github.com/gossip/gossip/agent/x/errno"
 )
 
 // This file opens the sockets, and hands them to the next run, so that lookups wait during a

@@ -12,8 +12,8 @@ import (
 
 	"github.com/gossip/gossip/agent/agenttest/loopback"
 	"github.com/gossip/gossip/agent/internal/registry/definition"
-	"github.com/gossip/gossip/agent/internal/system/errno"
 	"github.com/gossip/gossip/agent/service"
+	"github.com/gossip/gossip/agent/x/errno"
 )
 
 func TestHTTP(t *testing.T) {

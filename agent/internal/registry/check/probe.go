@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent/internal/registry/definition"
-	"github.com/gossip/gossip/agent/internal/system/errno"
 	"github.com/gossip/gossip/agent/internal/system/strain"
 	"github.com/gossip/gossip/agent/service"
+	"github.com/gossip/gossip/agent/x/errno"
 )
 
 // outcome is the result of one run.

@@ -15,8 +15,8 @@ import (
 
 	"github.com/gossip/gossip/agent/agenttest/loopback"
 	"github.com/gossip/gossip/agent/internal/registry/definition"
-	"github.com/gossip/gossip/agent/internal/system/errno"
 	"github.com/gossip/gossip/agent/service"
+	"github.com/gossip/gossip/agent/x/errno"
 )
 
 // probe runs a check once.

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent/internal/registry/definition"
-	"github.com/gossip/gossip/agent/internal/system/errno"
 	"github.com/gossip/gossip/agent/service"
+	"github.com/gossip/gossip/agent/x/errno"
 )
 
 // Trouble of the agent says nothing about a service. A run that the agent cannot start is no result,

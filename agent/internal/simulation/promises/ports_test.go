@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent/internal/registry/check"
-	"github.com/gossip/gossip/agent/internal/system/errno"
 	"github.com/gossip/gossip/agent/service"
+	"github.com/gossip/gossip/agent/x/errno"
 )
 
 // The check of polledSlot. It asks the port of its instance by HTTP whether it is the primary.

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent/internal/simulation/simnet"
-	"github.com/gossip/gossip/agent/internal/system/errno"
+	"github.com/gossip/gossip/agent/x/errno"
 )
 
 const (

@@ -6,7 +6,7 @@ import (
 	"net/netip"
 	"sync"
 
-	"github.com/gossip/gossip/agent/internal/system/errno"
+	"github.com/gossip/gossip/agent/x/errno"
 )
 
 // Loopback connects the clients on one host to its agent, without delay or faults. Addresses have

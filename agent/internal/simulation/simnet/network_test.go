@@ -11,7 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/gossip/gossip/agent/internal/system/errno"
+	"github.com/gossip/gossip/agent/x/errno"
 )
 
 func addr(id int) netip.AddrPort {

@@ -14,7 +14,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/gossip/gossip/lbsync/internal/errno"
+	"github.com/gossip/gossip/agent/x/errno"
 )
 
 var (

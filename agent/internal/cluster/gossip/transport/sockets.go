@@ -15,7 +15,7 @@ import (
 	"github.com/hashicorp/go-metrics"
 	"github.com/hashicorp/memberlist"
 
-	"github.com/gossip/gossip/agent/internal/system/errno"
+	"github.com/gossip/gossip/agent/x/errno"
 )
 
 const (
