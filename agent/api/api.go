@@ -56,7 +56,7 @@ type RequestHeader struct {
 type ResponseHeader struct {
 	Seq   uint64
 	Error string // empty on success
-	// Detail explains an Error whose text clients compare. Serf and earlier versions ignore it.
+	// Detail explains an Error whose text clients compare. Serf ignores it.
 	Detail string `codec:",omitempty"`
 }
 
@@ -99,7 +99,7 @@ type MembersFilteredRequest struct {
 	Tags   map[string]string
 	Status string
 	Name   string
-	// NoServices leaves out Member.Registered. Agents of earlier versions ignore it.
+	// NoServices leaves out Member.Registered.
 	NoServices bool `codec:",omitempty"`
 	// External also lists external nodes: see Member.External.
 	External bool `codec:",omitempty"`
@@ -110,17 +110,15 @@ type MembersFilteredRequest struct {
 }
 
 // StatsScope is a section of the Stats for a token with a scope. For each of "keys", "services" and
-// "events" that the scope limits, it has a text with the names that the token may read. Earlier
-// versions lack it.
+// "events" that the scope limits, it has a text with the names that the token may read.
 const StatsScope = "scope"
 
 // StatReady is a key in the section "view" of the Stats: "true" or "false", as /readyz answers.
-// Earlier versions lack it.
 const StatReady = "ready"
 
 // StatAlone is a key in the section "gossip" of the Stats. It is "true" if the agent knows no other
 // member in any status, and has neither seeds nor an invitation. Such an agent is a ready cluster of
-// one, but may be meant to join another. Versions up to 0.9.0 lack the key.
+// one, but may be meant to join another.
 const StatAlone = "alone"
 
 // StatsWaits is the section of the Stats that has the reason for each wait, while StatReady is "false".
@@ -295,7 +293,7 @@ type QueryRequest struct {
 	Name        string
 	Payload     []byte
 	// Reasons asks for a record of type QueryRecordSilent for each live member that the filters
-	// select and that has not responded. Serf agents and earlier versions ignore it.
+	// select and that has not responded. Serf agents ignore it.
 	Reasons bool `codec:",omitempty"`
 }
 

@@ -35,7 +35,7 @@ type BackupResponse struct {
 	Waiting bool
 	// Volatile means that the agent has no data directory.
 	Volatile bool
-	// KeepsVersions means that the agent has CommandKVRestore.
+	// KeepsVersions is always true. Without it, the commands of 0.10.0 would not use CommandKVRestore.
 	KeepsVersions bool
 }
 
@@ -60,7 +60,7 @@ type KVReadersRequest struct{}
 // KVReadersResponse is the result of a KVReadersRequest.
 type KVReadersResponse struct {
 	Readers []KVReader // sorted by member
-	// Unknown names the members that are down, do not answer, or run an earlier version.
+	// Unknown names the members that are down, or do not answer.
 	Unknown []string
 }
 

@@ -152,7 +152,7 @@ const (
 
 	HostNoHandler HostState = "no-handler"
 	HostNoCheck   HostState = "no-check"
-	HostOutdated  HostState = "old-agent" // it runs Serf, or a version of gossip without deploys
+	HostOutdated  HostState = "old-agent" // it runs Serf
 )
 
 // LeftOut reports whether a deploy succeeds without the host.
@@ -168,13 +168,13 @@ type DeployHost struct {
 	// Detail is the output of the handler or check that fails.
 	Detail string `json:"detail,omitempty"`
 	Serves bool   `json:"serves"` // an instance can take requests
-	// Installer means that it has gossip 0.6.0 or later, and the handler of 'gossip service init'. Restarts
-	// and repairs require that.
+	// Installer means that it has the handler of 'gossip service init'. Restarts and repairs
+	// require that.
 	Installer bool `json:"installer,omitempty"`
-	// Observed is nil if it is not known what runs: with an agent of 0.5.0, with a handler of the user, for
-	// a program without a unit, and until an install has succeeded.
+	// Observed is nil if it is not known what runs: with a handler of the user, for a program
+	// without a unit, and until an install has succeeded.
 	Observed *Observation `json:"observed,omitempty"`
-	// Install is nil if there is nothing to add, and after an install by gossip 0.6.0 or earlier.
+	// Install is nil if there is nothing to add, or if the record of the install lacks the details.
 	Install *InstallStatus `json:"install,omitempty"`
 	// Accepts is nil for a host without keys, which installs each tag, and no files.
 	Accepts *Acceptance `json:"accepts,omitempty"`

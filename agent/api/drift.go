@@ -1,8 +1,7 @@
 package api
 
 // Drift is a way in which a host differs from a new host with the same release. Unlike a Difference,
-// it only warns. It has its own list, because gossip 0.6.0 takes each unknown DifferenceCode for a
-// failure.
+// it only warns.
 type Drift struct {
 	Part string `json:"part"` // a Compose service, a network, a volume or a file
 	Text string `json:"text"` // a clause, such as "the container of db is stopped"

@@ -1,7 +1,7 @@
 package api
 
 // OverriddenGuard is a rule that would have refused, delayed or stopped a rollout without
-// RolloutOptions.Force. A guard of a later version has only its Name.
+// RolloutOptions.Force. A guard of another version has only its Name.
 type OverriddenGuard struct {
 	Name     string `json:"name"`               // never changes
 	Protects string `json:"protects,omitempty"` // "traffic" or "data"

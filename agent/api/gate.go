@@ -50,7 +50,7 @@ type GateResponse struct {
 type GateMember struct {
 	Instances []gate.Instance `json:"instances,omitempty"`
 	Baseline  *gate.Baseline  `json:"baseline,omitempty"` // for GateNote
-	// Unsupported means that the member runs Serf or an earlier version.
+	// Unsupported means that the member runs Serf.
 	Unsupported bool `json:"unsupported,omitempty"`
 	// Error is why there is no answer. The member may have carried out the step.
 	Error string `json:"error,omitempty"`

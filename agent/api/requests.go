@@ -14,7 +14,7 @@ type RequestsResponse struct {
 	Instances []InstanceRequests `json:"instances"`
 	// Uncounted is why the requests of some or all load balancers are missing, or "".
 	Uncounted string `json:"uncounted,omitempty"`
-	// Problems describes the warnings and faults of its load balancers. Versions up to 0.8.0 give none.
+	// Problems describes the warnings and faults of its load balancers.
 	Problems []string `json:"problems,omitempty"`
 }
 

@@ -127,7 +127,7 @@ const (
 	// RolloutSkipWatch ends the present watch now. The checks still run once more.
 	RolloutSkipWatch = "skip-watch"
 	// RolloutRetry tests the cause of a pause that protects traffic again, and accepts nothing. It is refused
-	// for other pauses, and by agents up to 0.5.0.
+	// for other pauses.
 	RolloutRetry = "retry"
 )
 
@@ -138,10 +138,8 @@ type RolloutControlRequest struct {
 	ID     string // optional
 	Action string
 	// Revision, unless empty, is the Rollout.Revision that the rollout must still have on this agent.
-	// Agents before 0.4.0 ignore it.
 	Revision string `codec:",omitempty"`
-	// AwaitMigrations makes an abort roll back each host only when its migration has ended. Agents up to
-	// 0.7.0 ignore it.
+	// AwaitMigrations makes an abort roll back each host only when its migration has ended.
 	AwaitMigrations bool `codec:",omitempty"`
 }
 
@@ -173,7 +171,7 @@ type Rollout struct {
 	Reason   string `json:"reason,omitempty"`
 	Revision string `json:"revision,omitempty"` // changes with the other fields
 	Driver   string `json:"driver"`             // node name
-	// Code names the kind of the wait or pause in Reason, and never changes. Drivers up to 0.5.0 give none.
+	// Code names the kind of the wait or pause in Reason, and never changes.
 	Code string `json:"code,omitempty"`
 	// Blamed is the member whose requests have failed the rollout.
 	Blamed string `json:"blamed,omitempty"`
@@ -181,16 +179,16 @@ type Rollout struct {
 	// It is set during a pause, because an abort would break them again.
 	Repaired []string `json:"repaired,omitempty"`
 	// Health is the state of the service at the start of a deploy or restart. It is empty for other
-	// rollouts, for the first release, and with versions up to 0.7.0.
+	// rollouts, and for the first release.
 	Health DeployHealth `json:"health,omitempty"`
 	// Untested means that too few requests were counted to test the error rate of a wave.
 	Untested bool `json:"untested,omitempty"`
 	// Uncounted means that no load balancer counted requests at the start, so that more requests would
-	// not test the error rate either. It is not set for an undo, or by agents up to 0.7.0.
+	// not test the error rate either. It is not set for an undo.
 	Uncounted bool `json:"uncounted,omitempty"`
 	// FailedShare is the share of requests to the updated members that still failed at the end of the
 	// latest watch. It is 0 unless it was above the error limit, and passed because the stable value was
-	// no better. Drivers up to 0.9.0 do not set it.
+	// no better.
 	FailedShare float64 `json:"failed_share,omitempty"`
 	// NeedsApproval means that it is paused only because of RolloutOptions.PauseAfter.
 	NeedsApproval bool `json:"needs_approval,omitempty"`
@@ -229,8 +227,7 @@ type Rollout struct {
 	// Warnings are about the plan as a whole, the drains of members, and waves whose errors could not
 	// be judged. New ones are added while the rollout runs.
 	Warnings []string `json:"warnings,omitempty"`
-	// Overridden has the guards that RolloutOptions.Force has overridden so far, sorted by name. Agents
-	// and installers up to 0.7.0 name none.
+	// Overridden has the guards that RolloutOptions.Force has overridden so far, sorted by name.
 	Overridden []OverriddenGuard `json:"overridden,omitempty"`
 
 	Members []RolloutMember `json:"members,omitempty"` // skipped ones first, then in their order
@@ -273,7 +270,7 @@ type RolloutMember struct {
 	Name  string       `json:"name"`
 	Wave  int          `json:"wave"` // 0 if it was skipped
 	Phase RolloutPhase `json:"phase"`
-	// Note is what an operator should know: it is down, runs Serf or an earlier build, has no check,
+	// Note is what an operator should know: it is down, runs Serf, has no check,
 	// or was critical before.
 	Note string `json:"note,omitempty"`
 	// Error names the handler or check that failed, with its output.

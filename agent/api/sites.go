@@ -79,7 +79,7 @@ type SiteGateway struct {
 	// Expires is when the first of its tokens and certificates expires, if that is known.
 	Expires time.Time `json:"expires,omitzero"`
 	// Faults are the Problems that will end a connection that still works: a new connection fails, or
-	// a token or certificate expires soon. Gateways of earlier versions report none.
+	// a token or certificate expires soon.
 	Faults []string `json:"faults,omitempty"`
 	// Problems can also occur while it is connected, such as that of a second address.
 	Problems []string `json:"problems,omitempty"`
@@ -109,7 +109,7 @@ type SiteIdentity struct {
 	Sample []uint32
 	// Services are the names that the client may read, as in the scope of a token: "*" means all.
 	Services []string
-	// Store is the ID of the agent's store, and Addr its gossip address. Earlier versions send neither.
+	// Store is the ID of the agent's store, and Addr its gossip address.
 	Store, Addr string
 	// TokenExpires is when the token of the client expires, in Unix seconds; 0 if never, or unknown.
 	TokenExpires int64
@@ -138,7 +138,7 @@ type FailoverListRequest struct{}
 type FailoverListResponse struct {
 	Rules  []FailoverRule `json:"rules"`
 	Active []Failover     `json:"active"`
-	// Checks are those of FailoverCheckResponse. Earlier versions have none.
+	// Checks are those of FailoverCheckResponse.
 	Checks []FailoverCheck `json:"checks,omitempty"`
 }
 
@@ -155,7 +155,7 @@ type FailoverSetResponse struct {
 	Rule FailoverRule `json:"rule"`
 	// Unknown are the sites of the rule that no gateway follows. They are skipped.
 	Unknown []string `json:"unknown,omitempty"`
-	// Check is nil from earlier versions.
+	// Check says which site would take over now.
 	Check *FailoverCheck `json:"check,omitempty"`
 }
 

@@ -86,18 +86,14 @@ type BalancerRequest struct {
 	Services []string // names
 	// Entries are the prefixes of the keys that its templates read. Rollouts on this agent wait for it.
 	Entries []string
-	// Counts means that it answers questions with Count.
-	Counts bool
+	// Counts, Rates and Reports say that it answers questions with Count, Rates and Report. Set all
+	// three: agents of 0.10.0 ask such questions only then, and later agents ask them in any case.
+	Counts, Rates, Reports bool
 	// Parts are its backends that have only some instances of a service. Updates take turns in each.
-	// Earlier agents ignore them.
 	Parts []BalancerPart
-	// Reports means that it answers questions with Report. Earlier agents ask none.
-	Reports bool
 	// WithoutFailover has the services for which it would ignore a failover rule.
 	WithoutFailover []string
-	// Rates means that it answers questions with Rates.
-	Rates bool
-	// Rings are its pools in which a drain soon moves keys. Versions up to 0.7.0 ignore them.
+	// Rings are its pools in which a drain soon moves keys.
 	Rings []BalancerRing `codec:",omitempty"`
 }
 
@@ -168,7 +164,6 @@ type BalancerAnswer struct {
 	// Rates answer a question with Rates. The agent adds up those of one instance.
 	Rates *List[InstanceRequests]
 	// Hosts, in the answer to a question with Report, are the host names that it passes to services.
-	// Versions up to 0.6.0 give none.
 	Hosts *List[string] `codec:",omitempty"`
 	// Remains, without Done, is how long a drained instance still keeps its keys and its requests. A
 	// drain that may not wait so long fails at once. 0 means unknown.
@@ -185,7 +180,7 @@ type BalancerProblem struct {
 	Level    Level    `json:"level"` // LevelOK is a note
 	Text     string   `json:"text"`
 	Remedy   string   `json:"remedy,omitempty"` // on the host of the load balancer
-	// Code names the kind of the problem, and never changes. Versions up to 0.5.0 give none.
+	// Code names the kind of the problem, and never changes.
 	Code string `json:"code,omitempty"`
 	// Node is the host of the instance, with CodeInstanceRequestsFail.
 	Node string `json:"node,omitempty"`
@@ -198,7 +193,7 @@ type BalancerResponses struct {
 	Total  uint64 `json:"total"`
 	Errors uint64 `json:"errors"` // with a status 5xx, also from the load balancer in place of a response
 
-	// Tracked means that Sent and Waiting are current. Versions up to 0.5.0 have neither.
+	// Tracked means that Sent and Waiting are current.
 	Tracked bool   `json:"tracked,omitempty"`
 	Sent    uint64 `json:"sent,omitempty"`    // requests, also open and abandoned ones
 	Waiting uint64 `json:"waiting,omitempty"` // a gauge: at most so many await their response now

@@ -30,7 +30,7 @@ type WatchRequest struct {
 	// the next site are backups. A node that is no longer needed is listed as left for a while.
 	Failover []string `codec:",omitempty"`
 	// AllSites adds the sites after the next one to Failover, as backups in the order of the rule. It is for
-	// clients that use only some instances of a service. Earlier versions ignore it.
+	// clients that use only some instances of a service.
 	AllSites bool `codec:",omitempty"`
 	// Heartbeat is the time without a record after which the agent sends one without changes. 0
 	// means never. Values below MinHeartbeat count as that.

@@ -185,9 +185,9 @@ func (c *Client) Reload(ctx context.Context, req api.ReloadRequest) (api.ReloadR
 }
 
 // CheckKey returns the members that a key command (api.CommandInstallKey, CommandUseKey or
-// CommandRemoveKey) would lock out of the cluster, and changes nothing. See api.CheckKeyResponse. Serf
-// and version 0.1.0 cannot name members that lack a key or do not answer: KeyRisk.Member is then a
-// number, such as "2 of 5 members".
+// CommandRemoveKey) would lock out of the cluster, and changes nothing. See api.CheckKeyResponse. A Serf
+// agent cannot name members that lack a key or do not answer: KeyRisk.Member is then a number, such
+// as "2 of 5 members".
 func (c *Client) CheckKey(ctx context.Context, command, key string) ([]api.KeyRisk, error) {
 	stats, err := c.Stats(ctx)
 	if err != nil {
@@ -200,8 +200,15 @@ func (c *Client) CheckKey(ctx context.Context, command, key string) ([]api.KeyRi
 	return resp.Risks, err
 }
 
+// checksKeys reports whether an agent has api.CommandCheckKey. A trial would close the connection
+// of a Serf agent, which also lacks the section "kv".
+func checksKeys(stats api.Stats) bool {
+	_, ok := stats["kv"]
+	return ok
+}
+
 // checkKeyByCounts returns the risks that a command to install, use or remove key locks members
-// out. It replaces CheckKey for an agent that lacks that check, and needs only the lists of members
+// out. It replaces CheckKey for a Serf agent, and needs only the lists of members
 // and keys, which all agents have.
 func (c *Client) checkKeyByCounts(ctx context.Context, command, key string) ([]api.KeyRisk, error) {
 	members, err := c.Members(ctx)

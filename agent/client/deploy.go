@@ -380,8 +380,7 @@ func (d *deploy) refresh(ctx context.Context) error {
 		status, err := c.DeployStatus(ctx, d.Service)
 		switch {
 		case errors.Is(err, ErrUnsupported):
-			return fmt.Errorf("%w: it runs Serf or an earlier version of gossip; "+
-				"upgrade it, or use 'gossip rollout start'", err)
+			return fmt.Errorf("%w: it runs Serf", err)
 		case err == nil:
 			d.status = status
 		}

@@ -13,7 +13,7 @@ var (
 	// ErrAuth is in the RemoteError of an agent that requires another token than Config.AuthKey.
 	ErrAuth = errors.New("the agent refused the RPC token")
 	// ErrUnsupported is in the RemoteError of an agent that does not know the command: a Serf
-	// agent, or an older gossip agent.
+	// agent, or a gossip agent from before that command. The agent then closes the connection.
 	ErrUnsupported = errors.New("the agent does not know the command")
 )
 

@@ -29,19 +29,18 @@ func (c *Client) KVChange(ctx context.Context, req api.KVWriteRequest) (api.KVWr
 }
 
 // KVProtect marks a key that only rollouts may change, or removes the mark. Other changes of such a
-// key fail with api.ErrProtected. Earlier agents return ErrUnsupported and close the connection.
+// key fail with api.ErrProtected.
 func (c *Client) KVProtect(ctx context.Context, req api.KVProtectRequest) (api.KVProtectResponse, error) {
 	return call[api.KVProtectResponse](ctx, c, api.CommandKVProtect, req)
 }
 
-// KVProtected lists protected keys. Earlier agents return ErrUnsupported and close the connection.
+// KVProtected lists protected keys.
 func (c *Client) KVProtected(ctx context.Context, req api.KVProtectedRequest) ([]string, error) {
 	resp, err := call[api.KVProtectedResponse](ctx, c, api.CommandKVProtected, req)
 	return resp.Keys, err
 }
 
-// KVRoom checks whether writes would fit into the store. Earlier agents return ErrUnsupported
-// and close the connection.
+// KVRoom checks whether writes would fit into the store.
 func (c *Client) KVRoom(ctx context.Context, req api.KVRoomRequest) (api.KVRoomResponse, error) {
 	return call[api.KVRoomResponse](ctx, c, api.CommandKVRoom, req)
 }

@@ -7,7 +7,6 @@ import (
 )
 
 // Requests returns the recent requests of each instance of a service, as its load balancers count them.
-// Serf and agents up to 0.5.0 return ErrUnsupported.
 func (c *Client) Requests(ctx context.Context, req api.RequestsRequest) (api.RequestsResponse, error) {
 	return call[api.RequestsResponse](ctx, c, api.CommandRequests, req)
 }

@@ -28,7 +28,7 @@ func (c *Client) CheckServices(ctx context.Context, names ...string) error {
 }
 
 // CheckSite returns an error if the link to another site may not copy one of the services. SiteNodes
-// then lacks it, whether or not it runs there. Earlier versions return no error.
+// then lacks it, whether or not it runs there.
 func (c *Client) CheckSite(ctx context.Context, datacenter string, names ...string) error {
 	req := api.MembersFilteredRequest{External: true, Datacenter: datacenter, Tags: map[string]string{}, Status: "-"}
 	for _, name := range names {

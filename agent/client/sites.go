@@ -31,7 +31,7 @@ func (c *Client) SiteIdentity(ctx context.Context) (api.SiteIdentity, error) {
 	return c.SiteReport(ctx, api.SiteIdentityRequest{})
 }
 
-// SiteReport is SiteIdentity for a gateway. Agents of earlier versions ignore the request.
+// SiteReport is SiteIdentity for a gateway.
 func (c *Client) SiteReport(ctx context.Context, req api.SiteIdentityRequest) (api.SiteIdentity, error) {
 	return call[api.SiteIdentity](ctx, c, api.CommandSiteIdentity, req)
 }
@@ -41,8 +41,7 @@ func (c *Client) FailoverList(ctx context.Context) (api.FailoverListResponse, er
 	return call[api.FailoverListResponse](ctx, c, api.CommandFailoverList, api.FailoverListRequest{})
 }
 
-// FailoverCheck reports for each rule which site would take over now. If the agent is of an earlier
-// version, the error is ErrUnsupported.
+// FailoverCheck reports for each rule which site would take over now.
 func (c *Client) FailoverCheck(ctx context.Context) (api.FailoverCheckResponse, error) {
 	return call[api.FailoverCheckResponse](ctx, c, api.CommandFailoverCheck, api.FailoverCheckRequest{})
 }
@@ -59,13 +58,13 @@ func (c *Client) FailoverDelete(ctx context.Context, service string) error {
 }
 
 // SiteNodes is Nodes for a site: the nodes with exported services, or for the agent's own datacenter
-// all nodes. If the agent does not know sites, the error is ErrUnsupported.
+// all nodes. If the agent runs Serf, the error is ErrUnsupported.
 func (c *Client) SiteNodes(ctx context.Context, datacenter string) ([]api.Member, *api.Confidence, error) {
 	return c.siteMembers(ctx, api.MembersFilteredRequest{External: true, Datacenter: datacenter})
 }
 
 // FailoverNodes is Nodes with the failover rules applied to some services: see
-// [api.WatchRequest.Failover]. If the agent does not know sites, the error is ErrUnsupported.
+// [api.WatchRequest.Failover]. If the agent runs Serf, the error is ErrUnsupported.
 func (c *Client) FailoverNodes(ctx context.Context, services ...string) ([]api.Member, *api.Confidence, error) {
 	return c.siteMembers(ctx, api.MembersFilteredRequest{External: true, Failover: services})
 }
@@ -78,19 +77,19 @@ func (c *Client) siteMembers(ctx context.Context, req api.MembersFilteredRequest
 	return resp.Members, resp.Confidence, err
 }
 
-// requireSites returns an error if the agent does not know sites. Such an agent would answer a request
-// about another site with its own members.
+// requireSites returns an error if the agent runs Serf, which would answer a request about another
+// site with its own members.
 func (c *Client) requireSites(ctx context.Context) error {
 	stats, err := c.Stats(ctx)
 	if err == nil && stats["gossip"][api.StatSites] == "" {
-		err = fmt.Errorf("%w: it runs Serf, or a version of gossip without sites", ErrUnsupported)
+		err = fmt.Errorf("%w: it runs Serf", ErrUnsupported)
 	}
 	return err
 }
 
 // WatchExports starts a watch with [api.WatchRequest.Export], which lasts as long as the connection.
 // receive gets each record, or the error that ends the watch. While it runs, the client reads nothing
-// else. If the agent does not know sites, the error is ErrUnsupported.
+// else. If the agent runs Serf, the error is ErrUnsupported.
 func (c *Client) WatchExports(ctx context.Context, receive func(api.WatchRecord, error)) error {
 	if err := c.requireSites(ctx); err != nil {
 		return err

@@ -6,8 +6,7 @@ import (
 	"github.com/gossip/gossip/agent/api"
 )
 
-// TokenList lists tokens. For this and the other methods for tokens, earlier agents return
-// ErrUnsupported and close the connection.
+// TokenList lists tokens.
 func (c *Client) TokenList(ctx context.Context) (api.TokenListResponse, error) {
 	return call[api.TokenListResponse](ctx, c, api.CommandTokenList, api.TokenListRequest{})
 }

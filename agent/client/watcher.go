@@ -104,7 +104,7 @@ func (v View) Steady() []api.Member {
 // Watcher follows the members of one agent, and reconnects after errors. It gets the full state
 // once for each connection, and then only changes. Each view is one revision of the agent.
 //
-// Serf agents and earlier versions do not send changes. There, the Watcher lists the members again
+// Serf agents do not send changes. There, the Watcher lists the members again
 // after each event. Changes of a Serf agent show after a second or more, because it coalesces
 // member events.
 type Watcher struct {

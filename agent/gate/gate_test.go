@@ -100,7 +100,7 @@ func TestJudge(t *testing.T) {
 	}
 }
 
-func TestBaselineOfAnEarlierRelease(t *testing.T) {
+func TestBaselineOfAStoredReport(t *testing.T) {
 	t.Parallel()
 	b := Baseline{Any: service.Warning}
 	for after, want := range map[string]string{"web:up=w": "passes", "web:up=c": "worse up"} {

@@ -8,9 +8,8 @@ import (
 
 func tempPattern(path string) string { return "." + filepath.Base(path) + ".*.tmp" }
 
-// tempName matches the names of tempPattern, and those that agents up to version 0.3.0 gave to
-// JSON files. Only the former have the name of their file in the group.
-var tempName = regexp.MustCompile(`^\.(?:(.+)\.[0-9]+\.tmp|.+\.json\.[0-9]+)$`)
+// tempName matches the names of tempPattern. Its group is the name of the file.
+var tempName = regexp.MustCompile(`^\.(.+)\.[0-9]+\.tmp$`)
 
 // RemoveLeftovers removes the temporary files that killed processes have left for a file. If path is
 // a folder, it does so for all files in it. A write of such a file that is in progress fails.

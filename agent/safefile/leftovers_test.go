@@ -10,7 +10,7 @@ import (
 func TestRemoveLeftovers(t *testing.T) {
 	t.Parallel()
 	names := []string{".f.123.tmp", ".f.x.123.tmp", ".g.json.123", ".f.tmp", ".f..tmp", "f.123.tmp", ".f.1", "g.json", "g.json.1", ".g.json."}
-	for file, removed := range map[string][]string{"f": names[:1], "g.json": nil, ".": names[:3]} {
+	for file, removed := range map[string][]string{"f": names[:1], "g.json": nil, ".": names[:2]} {
 		dir := t.TempDir()
 		for _, name := range names {
 			if err := os.WriteFile(filepath.Join(dir, name), nil, 0o600); err != nil {

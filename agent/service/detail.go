@@ -51,7 +51,7 @@ type Results struct {
 }
 
 // EachCheck yields the instance's own checks with their results. It yields nothing for an instance
-// that comes from a tag, or whose member runs a version that does not publish checks.
+// that comes from a tag, or whose stored entry has no Detail.
 func (i Instance) EachCheck(yield func(Check, Result) bool) {
 	if i.Detail == nil {
 		return

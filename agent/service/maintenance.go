@@ -10,14 +10,14 @@ const (
 	ByOperator     MaintenanceCode = "operator"
 )
 
-// WhyMaintenance returns the MaintenanceCode, also if the agent is too old to publish one. It is "" for
-// any other status.
+// WhyMaintenance returns the MaintenanceCode, also for a stored entry without one. It is "" for any
+// other status.
 func (i Instance) WhyMaintenance() MaintenanceCode {
 	switch {
 	case i.Status != Maintenance:
 		return ""
 	case i.MaintenanceCode == "":
-		return earlierMaintenanceCode(i.Output)
+		return maintenanceCodeOf(i.Output)
 	}
 	return i.MaintenanceCode
 }

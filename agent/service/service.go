@@ -64,8 +64,7 @@ type Instance struct {
 	Since    time.Time         `json:"since,omitzero"`   // of the status; zero if it is unknown, as for tags
 	Output   string            `json:"output,omitempty"` // of the check that is not passing, shortened
 
-	// Weights are those of the registration. They are nil if both are 1, for tags, and if the member
-	// runs a version that does not publish them.
+	// Weights are those of the registration. They are nil if both are 1, and for tags.
 	Weights *Weights `json:"weights,omitempty"`
 	// Resolved has the IP addresses of a host name in Address, as the member last resolved it, sorted.
 	Resolved []string `json:"resolved,omitempty"`
@@ -80,8 +79,7 @@ type Instance struct {
 	// Updating means that only an update drains it, and that it could take requests before. Status is
 	// still the real result of its checks.
 	Updating bool `json:"updating,omitempty"`
-	// ShuttingDown means that the shutdown of its host drains it, and no operator does. Versions up to
-	// 0.8.0 do not set it.
+	// ShuttingDown means that the shutdown of its host drains it, and no operator does.
 	ShuttingDown bool `json:"shutting_down,omitempty"`
 	// MaintenanceCode is set with the status Maintenance. Read it with [Instance.WhyMaintenance].
 	MaintenanceCode MaintenanceCode `json:"maintenance_code,omitempty"`

@@ -15,7 +15,7 @@ import (
 
 func TestListsAndDeletionsHaveAllSpellings(t *testing.T) {
 	t.Parallel()
-	lines := []string{"rollout ls", "rollout list", "service deregister", "sites forget"}
+	lines := []string{"rollout ls", "rollout list"}
 	for _, parent := range []string{"failover", "keys", "kv", "members", "service", "sites", "tags", "token"} {
 		for _, word := range []string{"ls", "list", "rm", "delete"} {
 			lines = append(lines, parent+" "+word)
@@ -42,6 +42,12 @@ func TestTyposGetSuggestions(t *testing.T) {
 		{"sites acept", 1, `unexpected argument "acept"; did you mean "accept"?`},
 		{"members -detialed", 1, `not defined: -detialed; did you mean "-detailed"?`},
 		{"xyzzy", 127, `gossip: there is no command "xyzzy" (see 'gossip help')`},
+
+		// The last release had these.
+		{"service deregister web", 127, `"service deregister"; use 'gossip service rm'`},
+		{"sites forget us", 1, `"forget"; use 'gossip sites rm'`},
+		{"dns -dns-addr 127.0.0.1:0", 1, `not defined: -dns-addr; name a command, as in 'gossip dns serve`},
+		{"agent -check -handler-concurrency 2", 1, `not defined: -handler-concurrency; remove it, and add 'parallel'`},
 
 		// As users of Consul type them.
 		{"catalog services", 127, `"catalog"; use 'gossip service ls -all'`},

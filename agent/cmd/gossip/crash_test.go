@@ -144,7 +144,7 @@ func TestCrashOfAgent(t *testing.T) {
 			{"PUT /v1/agent/check/pass/service:web -", "service ls", "passing"},
 			{"PUT /v1/agent/check/warn/service:web -", "service ls", "warning"},
 			{"service maintenance web on", "service ls", "maintenance"},
-			{"service deregister web", "service ls", `^$|No `},
+			{"service rm web", "service ls", `^$|No `},
 		}},
 		"tag changes": {changes: tags},
 		"tags file":   {func(cfg *agent.Config, dir string) { cfg.TagsFile = filepath.Join(dir, "tags") }, tags},

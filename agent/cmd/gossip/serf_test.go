@@ -180,7 +180,7 @@ func TestSerfMembersHaveNoVersionAndNoReason(t *testing.T) {
 		t.Fatal(err)
 	}
 	got := runProgram(t, "gossip", "query", "-rpc-addr", rpc, "-timeout", "50ms", "-node", "old", "load")
-	if !strings.HasPrefix(got.stderr, "No response from 'old': Serf and earlier versions report no reason") {
+	if !strings.HasPrefix(got.stderr, "No response from 'old': Serf reports no reason") {
 		t.Errorf("got %+v", got)
 	}
 }

@@ -15,7 +15,7 @@ func TestSitesWithSerf(t *testing.T) {
 	if got := runProgram(t, "gossip", "why", "-rpc-addr", rpc, "-service", "web"); got.code != 0 || !strings.Contains(got.stdout, "1 of 1 instances") {
 		t.Errorf("why: %+v", got)
 	}
-	for _, line := range []string{"service ls -datacenter us", "sites", "sites forget us", "sites accept us", "failover list", "failover check", "failover set web -to us", "failover delete web"} {
+	for _, line := range []string{"service ls -datacenter us", "sites", "sites rm us", "sites accept us", "failover list", "failover check", "failover set web -to us", "failover delete web"} {
 		got := runProgram(t, "gossip", append(strings.Fields(line), "-rpc-addr", rpc)...)
 		if got.code != 1 || got.stdout != "" || strings.Count(got.stderr, "it runs Serf") != 1 {
 			t.Errorf("%s: %+v", line, got)

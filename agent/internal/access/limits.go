@@ -7,9 +7,8 @@ import (
 	"time"
 )
 
-// A token with a scope or an expiry is stored as "NAME?level=write&service=web none HASH". Earlier
-// versions read that as a token of the level none. So they reject it, still follow the other lines
-// of the file, and keep the line when they change the file.
+// A token with a scope or an expiry is stored as "NAME?level=write&service=web none HASH". The level
+// none keeps a reader that does not know the limits from granting too much.
 
 // maxLabel limits the name of a token with its limits, in bytes. Readers accept lines of 64 KiB.
 const maxLabel = 16 << 10

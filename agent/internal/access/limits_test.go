@@ -83,7 +83,7 @@ func TestExpiry(t *testing.T) {
 	})
 }
 
-// Earlier versions must still accept a token that has no limits.
+// A token without limits has the plain form of a line.
 func TestTokenWithoutLimitsIsStoredWithItsLevel(t *testing.T) {
 	t.Parallel()
 	label, level, err := Token{Name: "ci", Level: Write}.encode()

@@ -36,14 +36,13 @@ type Token struct {
 // errFormat does not show the line, which may contain a token that was pasted into the file.
 var errFormat = errors.New("expected NAME LEVEL HASH; create tokens with 'gossip token new'")
 
-// The version of the file is in a comment, which earlier versions skip.
+// The version of the file is in a comment.
 const (
 	formatVersion = 1
 	formatPrefix  = "# gossip tokens, format "
 )
 
-// createdPrefix begins the comment with Token.Created of the next line. As a limit in the name, it would
-// make earlier versions reject the token.
+// createdPrefix begins the comment with Token.Created of the next line.
 const createdPrefix = "# created "
 
 // version returns the version of a tokens file, or 0 if it has none.
@@ -78,7 +77,7 @@ func parse(data []byte) ([]Token, error) {
 		}
 
 		// The label is the first field of the line: "ci", or "ci?level=..." for a token with a scope
-		// or an expiry. An earlier version may have added "ci" next to "ci?level=...", so only
+		// or an expiry. A file that 0.3.0 or earlier has changed can have both, so only
 		// equal labels count as duplicates.
 		if slices.ContainsFunc(tokens, func(o Token) bool { return o.label == t.label }) {
 			return nil, fmt.Errorf("line %d: two tokens have the name %q", n, t.Name)

@@ -49,16 +49,6 @@ func has(root ast.Node, matches func(ast.Node) bool) bool {
 	return false
 }
 
-// ofPeer returns the name that a node selects from package peer, or "".
-func ofPeer(n ast.Node) string {
-	if sel, ok := n.(*ast.SelectorExpr); ok {
-		if x, ok := sel.X.(*ast.Ident); ok && x.Name == "peer" {
-			return sel.Sel.Name
-		}
-	}
-	return ""
-}
-
 // callee returns the name of the function or method that a node calls, or "".
 func callee(n ast.Node) string {
 	if call, ok := n.(*ast.CallExpr); ok {
@@ -115,25 +105,6 @@ func TestOneFunctionAsksMembers(t *testing.T) {
 		for _, f := range funcs {
 			if exceptions[dir+"."+f.Name.Name] == "" && has(f.Body, fansOut) {
 				t.Errorf("%s: %s asks members in goroutines of its own; use peer.AskAll", fset.Position(f.Pos()), f.Name.Name)
-			}
-		}
-	}
-}
-
-// TestOnlyEarlierFilesDetectReleases: support for a release can then be removed file by file. Other
-// code learns by peer.Unsupported that a member cannot answer, or branches by peer.Predates to such a file.
-func TestOnlyEarlierFilesDetectReleases(t *testing.T) {
-	t.Parallel()
-	fset := token.NewFileSet()
-	for _, files := range askers(t, fset) {
-		for _, file := range files {
-			if filepath.Base(fset.Position(file.Pos()).Filename) == "earlier.go" {
-				continue
-			}
-			for n := range ast.Preorder(file) {
-				if name := ofPeer(n); name == "ErrUnknownKind" || name == "Before" {
-					t.Errorf("%s: peer.%s belongs in earlier.go", fset.Position(n.Pos()), name)
-				}
 			}
 		}
 	}

@@ -81,7 +81,7 @@ func TestCachedSampleFollowsTheMembers(t *testing.T) {
 // noMembers is a network without other members.
 type noMembers struct{}
 
-func (noMembers) PushEntry([][]byte, bool)   {}
+func (noMembers) PushEntry([]byte, bool)     {}
 func (noMembers) PushEntries([][]byte, bool) {}
 func (noMembers) DirectPeers() int           { return 0 }
 func (noMembers) Overloaded()                {}

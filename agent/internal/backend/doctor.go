@@ -91,7 +91,7 @@ func (b *Backend) doctor(ctx context.Context, req api.DoctorRequest) (api.Doctor
 		local.Credentials = b.examineCredentials()
 		local.KeyringFile = b.cfg.Cluster.Keys().CheckFile()
 		local.Balancers = b.cfg.Balancers.Examine(ctx, b.hasFailoverRule)
-		local.Undos = b.cfg.Deploys.ExamineUndos(ctx)
+		local.Undos = b.cfg.Deploys.ExamineUndos()
 		local.Redirects = examineRedirects(snap)
 		local.Stores = b.compareStores(ctx, tested)
 		listTroubledMembers(&local, snap, wholeCluster)

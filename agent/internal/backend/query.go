@@ -92,7 +92,7 @@ func (b *Backend) askReasons(ctx context.Context, id receipt.ID, members []*view
 func silenceReason(r api.EventReceipt, err error) string {
 	switch {
 	case peer.Unsupported(err):
-		return "Serf and earlier versions report no reason; see the log of the member"
+		return "Serf reports no reason; see the log of the member"
 	case err != nil:
 		return "the member does not answer"
 	case r.Status == api.ReceiptMissing:

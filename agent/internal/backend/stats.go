@@ -50,7 +50,7 @@ func (b *Backend) stats() api.Stats {
 
 	// List what keeps the agent from being ready. That includes a hang, in which a part of the agent
 	// is blocked. If a hang made this request fail, clients that watch the agent would conclude that
-	// it has an earlier version.
+	// it runs Serf.
 	waits := b.cfg.View.Load().Confidence.Waits()
 	if err := b.cfg.Hang(); err != nil {
 		waits = append(waits, view.Waiting{Name: view.WaitHang, Reason: err.Error()})

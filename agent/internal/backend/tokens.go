@@ -432,5 +432,5 @@ func (b *Backend) confirmToken(ctx context.Context, name, hash string, want acce
 
 func ignoredTokensWarning(members []string) string {
 	return "these members do not accept tokens of the cluster: " + phrase.Some(members) +
-		"; upgrade them if necessary, set cluster_tokens = true, and reload them"
+		"; set cluster_tokens = true there, and reload them"
 }

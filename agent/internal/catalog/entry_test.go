@@ -95,8 +95,4 @@ func TestRecordHasChecks(t *testing.T) {
 	if got, bad := new(Parser).Parse("a", value); err != nil || bad != nil || !reflect.DeepEqual(got, full) {
 		t.Errorf("%s: got %+v, %v, %v", value, got, err, bad)
 	}
-	var earlier service.Instance
-	if err := json.Unmarshal(value, &earlier); err != nil || !reflect.DeepEqual(earlier, plain) {
-		t.Errorf("an earlier release reads %+v, %v", earlier, err)
-	}
 }

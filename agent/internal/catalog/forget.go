@@ -12,7 +12,6 @@ const (
 	// SweepInterval is the time between two calls of Sweep.
 	SweepInterval = 10 * time.Second
 	// disputeTime is how long a live member has to publish an instance again that another agent has buried.
-	// Without a limit, a removed instance of an earlier version would stay: it never confirms a burial.
 	disputeTime = 20 * time.Second
 	// orphanMemory is how long entries are buried again that come back from other members.
 	orphanMemory = time.Hour

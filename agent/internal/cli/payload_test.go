@@ -8,13 +8,9 @@ import (
 	"github.com/gossip/gossip/agent/flags"
 )
 
-func TestCommandLinesOfFirstRelease(t *testing.T) {
+func TestPayloadThatBeginsWithADash(t *testing.T) {
 	t.Parallel()
 	for line, want := range map[string]string{ // command and arguments; "" is an error
-		"dns -dns-addr 127.0.0.1:0":    "dns serve:",
-		"dns -members-file export":     "dns serve:",
-		"dns -dns-zone a export":       "dns export:",
-		"dns":                          "dns:",
 		"event scale -1":               "event:scale -1",
 		"event -format json scale ---": "event:scale ---",
 		"query scale -0.5":             "query:scale -0.5",

@@ -39,7 +39,7 @@ func (r Request) Run(ctx context.Context, fault string, f func(*client.Client) (
 		value, text, err := f(cl)
 		switch {
 		case errors.Is(err, client.ErrUnsupported):
-			return Failed(fault, fmt.Errorf("%w: it runs Serf or an older version of gossip; nothing was changed", err))
+			return Failed(fault, fmt.Errorf("%w: it runs Serf; nothing was changed", err))
 		case err != nil && !errors.Is(err, ErrSilent):
 			return Failed(fault, err)
 		}

@@ -122,7 +122,7 @@ func (r *eventRounds) compare() bool {
 		}
 		clock, err := r.repair.fetchEvents(m.Name, r.next)
 		r.newest = max(r.newest, clock)
-		if !errors.Is(err, peer.ErrNoAnswer) { // other errors persist, as with an earlier version
+		if !errors.Is(err, peer.ErrNoAnswer) { // other errors persist
 			return true
 		}
 		r.silent = m.Name

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -54,7 +55,8 @@ func (l *loader) apply(file string, isJSON bool, entries []entry) (errs Errors) 
 
 		s, ok := findSetting(e.key)
 		if !ok {
-			errs.add(&entryError{e.line, fmt.Errorf("invalid keys: %s (no such setting)", e.key)})
+			reason := cmp.Or(RemovedSettings[strings.ToLower(e.key)], "no such setting")
+			errs.add(&entryError{e.line, fmt.Errorf("invalid keys: %s (%s)", e.key, reason)})
 			continue
 		}
 		if lastIndex := last[strings.ToLower(e.key)]; lastIndex != i {

@@ -12,8 +12,7 @@ import (
 	"github.com/gossip/gossip/agent/service"
 )
 
-// UninstalledReason is the output of an instance that awaits its release. After a downgrade, 0.5.0 continues
-// the hold only with exactly this text.
+// UninstalledReason is the output of an instance that awaits its release.
 const UninstalledReason = entries.HoldReason +
 	": the release is not installed yet; 'gossip deploy' with the name of the service shows why"
 

@@ -108,7 +108,6 @@ func (s *Store) AwaitHandlerRuns(ctx context.Context, key string) error {
 // HandlerError is an error of AwaitHandlers. It has a command line and output, which not each client may see.
 type HandlerError struct{ command, result string }
 
-// Agents up to 0.4.0 find these details by the start of this text, so it must stay.
 func (e *HandlerError) Error() string { return fmt.Sprintf("handler %q %s", e.command, e.result) }
 
 // AwaitHandlers waits until all handlers of a key have succeeded with what this agent sees of it. It

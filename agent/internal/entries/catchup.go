@@ -29,7 +29,7 @@ const (
 	catchUpPause = 20 * time.Millisecond
 )
 
-// HoldReason is how each reason of a CatchUp begins. Agents up to 0.5.0 decide by these words.
+// HoldReason is how each reason of a CatchUp begins.
 const HoldReason = "waits for its entry handlers"
 
 // Traffic takes the services of this agent out of traffic, and back.

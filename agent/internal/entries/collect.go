@@ -349,7 +349,7 @@ func (rep *Replicator) pushTogether(entries []*kv.Entry, own bool) {
 	}
 	msgs := make([][]byte, 0, len(entries))
 	for _, e := range entries {
-		msgs = append(msgs, rep.pushMessages(e)...)
+		msgs = append(msgs, rep.message(e))
 	}
 	rep.cfg.Network.PushEntries(msgs, own)
 }

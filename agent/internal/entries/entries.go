@@ -33,9 +33,9 @@ import (
 
 // Network reaches the other gossip agents.
 type Network interface {
-	// PushEntry sends the messages of one entry to a few random members, or those of an own entry to all
+	// PushEntry sends the message of one entry to a few random members, or that of an own entry to all
 	// of DirectPeers. It does not wait, and messages may get lost.
-	PushEntry(msgs [][]byte, own bool)
+	PushEntry(msg []byte, own bool)
 	// PushEntries is PushEntry for many entries, which all go to the same members.
 	PushEntries(msgs [][]byte, own bool)
 	// DirectPeers is the number of other members in a small cluster, and 0 in a large one.

@@ -94,8 +94,6 @@ func (rep *Replicator) decode(raw []byte) (r received, err error) {
 		r.tag = tag
 	case r.Partial() && inRounds(r.Entry):
 		r.from = "" // the message has the end of the value, and the store probably has the rest
-	case r.from == "" && !kv.Public(r.Key):
-		r.from = r.Writer // an earlier version names neither its store nor itself
 	}
 	return r, err
 }
@@ -163,8 +161,8 @@ func (rep *Replicator) mergeReceived() {
 				// Only the announcement of an entry. The member r.from has the value.
 				rep.fetch(r.Entry, r.from)
 			case !kv.Public(r.Key):
-				// The ID of a store, which earlier versions forward like any entry. It is not merged
-				// here, but left to a comparison of the stores.
+				// An entry of an operator that names no store may be from another cluster. A comparison
+				// of the stores decides that.
 				rep.cfg.Repairs.Wake()
 			default:
 				// A public entry with its value, such as a service instance.

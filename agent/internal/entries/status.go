@@ -30,8 +30,9 @@ type Status struct {
 
 	// DNS and Open are not about the store. The backend adds them, so that 'gossip status' needs no
 	// further request to each member.
-	DNS  []api.Finding `json:",omitempty"`
-	Open *bool         `json:",omitempty"` // it accepts changes without a token; nil up to version 0.7.0
+	DNS []api.Finding `json:",omitempty"`
+	// Open means that it accepts changes without a token. 0.10.0 requires the field also if it is false.
+	Open bool
 }
 
 // HandlerStatus is the result of a handler for an entry.

@@ -17,7 +17,6 @@ func TestEqualVersionsOfTwoWriters(t *testing.T) {
 	}{
 		{"the same entry", Status{Version: 7, Sum: 1}, true},
 		{"another value", Status{Version: 7, Sum: 2}, false},
-		{"an earlier release", Status{Version: 7}, true},
 		{"another version", Status{Version: 8}, false},
 	} {
 		if got := own.Equals(tt.other.Holding("k")); got != tt.want {

@@ -86,29 +86,18 @@ func otherFolders(own string) (list []folder) {
 	return list
 }
 
-// lock locks the folder, and fails if an agent uses it. It locks the store as well as lockFile,
-// because agents of version 0.2.0 lock only the store. It creates no file, because the folder may
+// lock locks the folder, and fails if an agent uses it. It creates no file, because the folder may
 // belong to another user.
 func (f folder) lock() (release func(), err error) {
-	var locks []*filelock.Lock
-	release = func() {
-		for _, l := range locks {
-			_ = l.Release()
-		}
+	if !f.has(lockFile) {
+		return func() {}, nil
 	}
 
-	for _, name := range []string{lockFile, storeFile} {
-		if !f.has(name) {
-			continue
-		}
-		l, err := filelock.Open(filepath.Join(f.path, name))
-		if err != nil {
-			release()
-			return nil, err
-		}
-		locks = append(locks, l)
+	l, err := filelock.Open(filepath.Join(f.path, lockFile))
+	if err != nil {
+		return nil, err
 	}
-	return release, nil
+	return func() { _ = l.Release() }, nil
 }
 
 // recordName gives a locked folder of an earlier version a record, so that its node name is still

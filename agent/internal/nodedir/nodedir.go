@@ -1,8 +1,7 @@
 // Package nodedir finds and locks the folder of an agent in data_dir.
 //
 // The folder has the name of the node. A new host name does not make a new host, so an agent that is
-// named after its host renames the folder of its last run. One rename moves all data, and earlier
-// versions find it after a rollback.
+// named after its host renames the folder of its last run. One rename moves all data.
 package nodedir
 
 import (

@@ -12,7 +12,6 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/gossip/gossip/agent/filelock"
 	"github.com/gossip/gossip/agent/format"
 )
 
@@ -165,13 +164,6 @@ func TestNoTakeOver(t *testing.T) {
 	inDataDir(t, "in use", func(d dataDir) {
 		d.start("a", hostName, "a")
 		d.wantUnused(d.start("b", hostName, "b"))
-	})
-	inDataDir(t, "only the store is locked", func(d dataDir) {
-		d.write("a", storeFile, "a")
-		lock, err := filelock.Open(d.path("a", storeFile))
-		d.must(err)
-		d.wantUnused(d.start("b", hostName, "b"))
-		d.must(lock.Release())
 	})
 	inDataDir(t, "of a stopped agent with a node_name", func(d dataDir) {
 		d.run("x", configured, "x")

@@ -37,8 +37,8 @@ type saved struct {
 	Checks   map[string]definition.Check   `json:"checks,omitempty"`   // of the node, by ID
 	States   map[string]state              `json:"states,omitempty"`   // by service; "" is the node
 	Reports  map[string]report             `json:"reports,omitempty"`  // by ttl check
-	// Results is true if the file of results is kept up to date. Versions without that file drop
-	// the field, so its content is not used after a rollback and another upgrade.
+	// Results is true if the file of results is kept up to date. Files of version 0.2.0 lack the
+	// field, and a file of results beside them is outdated.
 	Results bool `json:"results,omitempty"`
 	// Journal is the ID of the lines of the journal that follow this content.
 	Journal string `json:"journal,omitempty"`

@@ -69,7 +69,7 @@ func TestJournal(t *testing.T) {
 	})
 	reported("stop", func(n *node) {
 		if n.Stop(); n.file("checks.log") != nil || !bytes.Contains(n.file("services.json"), []byte(`{"status":"warning"}`)) {
-			n.t.Errorf("earlier releases lack the report: %s", n.file("services.json"))
+			n.t.Errorf("services.json lacks the report: %s", n.file("services.json"))
 		}
 		if n.report(service.Passing) == nil {
 			n.t.Error("a report after Stop is confirmed")

@@ -10,7 +10,7 @@ import (
 )
 
 // A timeout alone does not empty a service. The agent of the instance decides that, and publishes it as
-// KeepCritical. So readers need no memory: those that restart, and earlier versions, answer alike.
+// KeepCritical. So readers need no memory: those that restart answer alike.
 
 // timeoutKeep is how long after its last pass such an instance can get traffic. In a burst of requests,
 // the checks wait in the queues of all instances at once, and slow answers would turn into an outage

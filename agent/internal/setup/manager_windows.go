@@ -130,7 +130,7 @@ func (m scm) register(log *undoLog) error {
 }
 
 // addEventSource lets the Event Viewer show the agent's lines as they are. It keeps an existing
-// source, such as that from the manual of version 0.7.0.
+// source, such as one that the user has created.
 func addEventSource(log *undoLog) error {
 	if key, err := registry.OpenKey(registry.LOCAL_MACHINE, eventSourceKey, registry.QUERY_VALUE); err == nil {
 		return key.Close()

@@ -58,7 +58,7 @@ func defineCheck(o ServiceOptions, before *definition.Service) (map[string]any, 
 	names := []string{kind, "interval"} // in the order of the lines
 
 	// A new HTTP check allows only local redirects. An existing check without that field does not get
-	// it: version 0.5.0 refuses the field, and repeating the command must not make a check fail.
+	// it: repeating the command must not make a check fail.
 	hasRedirects := func(c definition.Check) bool { return c.Redirects != "" }
 	strict := before == nil || slices.ContainsFunc(before.Checks, hasRedirects)
 	if target.path != "" && strict {

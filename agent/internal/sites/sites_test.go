@@ -108,7 +108,7 @@ func TestUpOnlyWithTheWholeCopy(t *testing.T) {
 	})
 }
 
-// A gateway that is killed and returns with an earlier release leaves its link behind.
+// A gateway that is killed and returns without its sites leaves its link behind.
 func TestLinkExpires(t *testing.T) {
 	t.Parallel()
 	withReader(t, func(r *reader) {

@@ -28,7 +28,6 @@ const (
 	untried   source = iota
 	unfetched        // the comparisons have failed
 	fetched
-	storeless // its version has no entries
 )
 
 // readiness collects the results of comparisons, from which package ready decides. It is pure.
@@ -103,7 +102,7 @@ func (r *readiness) compared(
 	// Track the failures since the last success.
 	switch {
 	case peer.Unsupported(err), errors.Is(err, entries.ErrStarting):
-		// The member has answered, but has no store or cannot compare yet.
+		// The member now runs Serf, or cannot compare yet.
 		delete(r.failed, member)
 	case err == nil:
 		clear(r.failed)
@@ -132,13 +131,9 @@ func (r *readiness) compared(
 // noteSource records whether the store has the entries of a member, after a comparison with it has
 // ended with err.
 func (r *readiness) noteSource(member string, err error) {
-	fetchedBefore := r.sources[member] >= fetched
-	switch {
-	case peer.Unsupported(err):
-		r.sources[member] = storeless
-	case err == nil || fetchedBefore:
+	if err == nil {
 		r.sources[member] = fetched
-	default:
+	} else if r.sources[member] == untried {
 		r.sources[member] = unfetched
 	}
 }
@@ -220,7 +215,6 @@ func (r *readiness) observe(now time.Time, members []*view.Member, conflict erro
 		return st
 	}
 
-	anyStore := false    // a live peer has a store, or may have one
 	othersAlive := false // another member is alive
 	for _, m := range members {
 		if m.Name != r.self && m.Status == view.StatusAlive {
@@ -232,7 +226,6 @@ func (r *readiness) observe(now time.Time, members []*view.Member, conflict erro
 			awaited = true
 			r.seen[m.Name] = now
 			st.Peers++
-			anyStore = anyStore || r.sources[m.Name] != storeless
 		} else if m.Status == view.StatusFailed && conflict == nil {
 			awaited = now.Sub(r.seen[m.Name]) < lostWait
 		}
@@ -241,20 +234,12 @@ func (r *readiness) observe(now time.Time, members []*view.Member, conflict erro
 		}
 	}
 
-	// If all live agents run a version without entries, this is the first upgraded one. A failed
-	// member then probably has no entries either, and waiting for it would only interrupt DNS.
-	if st.Peers > 0 && !anyStore {
-		st.Missing = 0
-	}
-
 	// Note when the store first had the entries of all members. An agent that is alone does not count.
 	if r.fetched.IsZero() && st.Missing == 0 && othersAlive {
 		r.fetched = now
 	}
 
-	for name := range r.seen {
-		st.MetStores = st.MetStores || r.sources[name] != storeless
-	}
+	st.MetPeers = len(r.seen) > 0
 	st.Fetched = r.fetched
 	return st
 }

@@ -30,8 +30,6 @@ func TestReadiness(t *testing.T) {
 		"alive:a partial:a":                                    "ready",
 		"join:a partial:a:joining":                             "loading",
 		"join:a partial:a:joining wait::joining":               "ready",
-		"alive:a storeless:a":                                  "ready",
-		"alive:a alive:b storeless:a":                          "loading",
 		"alive:a failed:a":                                     "loading",
 		"alive:a failed:a wait":                                "ready",
 		"wait alive:a":                                         "ready",
@@ -42,11 +40,7 @@ func TestReadiness(t *testing.T) {
 		"alive:a complete:a silent:a wait silent:a failed:a":   "ready",
 		"alive:a complete:a silent:a wait silent:a complete:a": "ready",
 		"alive:a alive:b complete:a silent:a wait silent:a":    "ready",
-		"alive:a alive:b storeless:a failed:b":                 "ready",
-		"alive:a alive:b failed:b storeless:a":                 "ready",
 		"alive:a alive:b partial:a failed:b":                   "loading",
-		"alive:a alive:b storeless:a failed:a failed:b":        "loading",
-		"alive:a alive:b alive:c storeless:a failed:b":         "loading",
 	} {
 		r, now, members := newReadiness("self"), time.Now(), map[string]*view.Member{}
 		var c view.Confidence
@@ -61,7 +55,7 @@ func TestReadiness(t *testing.T) {
 			case "failed":
 				members[name].Status = view.StatusFailed
 			default:
-				err := map[string]error{"silent": peer.ErrNoAnswer, "storeless": peer.ErrUnknownKind}[what]
+				err := map[string]error{"silent": peer.ErrNoAnswer}[what]
 				r.compared(now, slices.Collect(maps.Values(members)), name, kv.Compared{Partial: what == "partial"}, false, false, err)
 			}
 			c = view.Confidence{Confidence: api.Confidence{Synced: true}}

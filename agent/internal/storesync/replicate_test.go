@@ -139,7 +139,7 @@ func (*agent) Found()   {}
 
 func (a *agent) EntryRoom() int { return 1300 }
 
-func (a *agent) PushEntry(msgs [][]byte, own bool) { a.PushEntries(msgs, own) }
+func (a *agent) PushEntry(msg []byte, own bool) { a.PushEntries([][]byte{msg}, own) }
 
 func (a *agent) Overloaded() {}
 
@@ -468,7 +468,7 @@ func TestTailWithoutStart(t *testing.T) {
 }
 
 // Members with two stores exchange their services, and nothing that operators wrote: neither by pushes
-// of small, large or earlier forms, nor by comparisons.
+// of small, large or unbound forms, nor by comparisons.
 func TestTwoStoresStayApart(t *testing.T) {
 	test(t, 4, 0, func(t *testing.T, c *fleet) {
 		time.Sleep(10 * time.Second)

@@ -66,7 +66,7 @@ type Request struct {
 type Answer struct {
 	ID     uint64 // of the request
 	Status uint8
-	// Capability is that of the sender. Versions without one send 0, and ignore the byte.
+	// Capability is read only by agents of 0.10.0, for which it must not be 0.
 	Capability uint8
 	From       string // name of the sender
 	Body       []byte

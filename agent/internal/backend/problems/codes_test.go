@@ -129,8 +129,6 @@ func TestProblemsAreMergedByCode(t *testing.T) {
 		"another member":      {"peer", codes.EntriesUnsaved, "cannot save entries: full", []string{codes.EntriesUnsaved, codes.EntriesUnsaved}},
 		"the same words":      {"me", codes.DiskSlow, "full", []string{codes.EntriesUnsaved, codes.DiskSlow}},
 		"the cause of a wait": {"me", codes.Unfounded, "not founded", []string{codes.EntriesUnsaved}},
-		"earlier, known":      {"me", "", "cannot save entries: full", []string{codes.EntriesUnsaved}},
-		"earlier, new":        {"me", "", "frozen", []string{codes.EntriesUnsaved, codes.Other}},
 	} {
 		f := problems.Facts{
 			Stats: api.Stats{"agent": {"name": "me"}, "gossip": {}, api.StatsWaits: {"founding": "it was invited"}},

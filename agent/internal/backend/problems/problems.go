@@ -1,6 +1,6 @@
 // Package problems decides what needs attention in a cluster, for 'gossip status', 'gossip doctor' and
 // the web page. It is pure, and uses only answers of the RPC protocol. So the commands also get a list
-// from an agent of an earlier version, or from Serf.
+// from a Serf agent.
 package problems
 
 import (

@@ -24,7 +24,6 @@ func supervised(c *cli.Env) bool {
 }
 
 // feedWatchdog restarts systemd's watchdog with a limit; 0 turns it off for the rest of this run.
-// WatchdogSec in the unit would kill an earlier version after a downgrade.
 func (p *process) feedWatchdog(limit time.Duration) {
 	p.notifying.Lock()
 	defer p.notifying.Unlock()

@@ -92,7 +92,7 @@ func (k *keyChange) check(ctx context.Context) ([]api.KeyRisk, error) {
 		return risks, errors.New(k.refusal(certain, reasons))
 	}
 	if len(unknown) > 0 {
-		k.warnf("Serf members do not report whether they have a keyring file. Old gossip agents do not either. "+
+		k.warnf("Serf members do not report whether they have a keyring file. "+
 			"Without one, a restart brings back the old key: %s",
 			strings.Join(unknown, ", "))
 	}

@@ -147,7 +147,7 @@ Levels:
     operate   also send events and queries, join, leave, reload, change keys, and read the log
 
 With -key, -key-prefix, -service or -event, the token has its level only for these names, and can
-list the members. An agent of an earlier version rejects a token with a limit that it does not know.`,
+list the members.`,
 		Setup: func(c *cli.Env, fs *flag.FlagSet) cli.Action {
 			o := tokenFlags(c, fs)
 			levelName := fs.String("level", access.Read.String(), "`LEVEL`: access of the client: read, write or operate (default read)")

@@ -240,8 +240,8 @@ func explainDeployError(ctx context.Context, err error, cfg client.Config, servi
 		if cfg.AuthKey != "" {
 			hint = "the token is valid, but may not deploy " + name + "; create another with"
 		}
-		return fmt.Errorf("%w (%s 'gossip token new -level write -key %s NAME'; agents before 0.7.0 also require -service %s)",
-			err, hint, phrase.Argument(api.DeployKey(service), "KEY"), name)
+		return fmt.Errorf("%w (%s 'gossip token new -level write -key %s NAME')",
+			err, hint, phrase.Argument(api.DeployKey(service), "KEY"))
 	}
 	return err
 }

@@ -2,7 +2,6 @@ package statuscmd
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"time"
 
@@ -99,7 +98,7 @@ func readDeployed(ctx context.Context, cfg *statusConfig, rollouts answer[[]api.
 	protected := ask(ctx, cfg, func(cl *client.Client) ([]string, error) {
 		return cl.KVProtected(ctx, api.KVProtectedRequest{})
 	})
-	if protected.err != nil && !errors.Is(protected.err, client.ErrUnsupported) { // version 0.3.0 cannot protect keys
+	if protected.err != nil {
 		return answer[[]api.Entry]{err: protected.err}
 	}
 	keys := protected.value
@@ -148,9 +147,7 @@ func (r *statusReport) addDeployed(f statusFacts) {
 	if !r.checkRead(partDeployed, f.deployed.err) {
 		return
 	}
-	if !errors.Is(f.deploys.err, client.ErrUnsupported) { // an earlier version has no deploys
-		r.checkRead(partDeployed, f.deploys.err)
-	}
+	r.checkRead(partDeployed, f.deploys.err)
 	r.noteScope(partDeployed, f, "keys")
 
 	r.Deployed = []deployedValue{}

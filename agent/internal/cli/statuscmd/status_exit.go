@@ -22,7 +22,7 @@ func parseFailOn(values []string) (list []string, _ error) {
 		for code := range strings.SplitSeq(value, ",") {
 			code = strings.TrimSpace(code)
 			switch {
-			case slices.Contains(codes.InStatus, code):
+			case slices.Contains(codes.InStatus, code), slices.Contains(codes.Retired, code):
 				list = append(list, code)
 			case code == "":
 				return nil, cli.Usagef("-fail-on has an empty code")

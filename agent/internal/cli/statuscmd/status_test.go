@@ -10,6 +10,7 @@ import (
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/cli/output"
+	"github.com/gossip/gossip/agent/internal/system/codes"
 	"github.com/gossip/gossip/agent/service"
 )
 
@@ -96,7 +97,7 @@ func TestStatusNamesTheRemedyOfAWaitOnce(t *testing.T) {
 	f.stats[api.StatsWaits] = map[string]string{"decision": "two stores; choose one"}
 	f.doctor.value.Local = []api.Finding{
 		{Check: "ready", Level: api.LevelWarn, Text: "waits for: decision"},
-		{Check: "entries", Level: api.LevelFault, Text: "two stores", Remedy: "adopt"},
+		{Check: "entries", Level: api.LevelFault, Code: codes.StoreConflict, Text: "two stores", Remedy: "adopt"},
 	}
 	if r := f.report(); *r.Cluster.Ready || len(r.Attention) != 1 || r.Attention[0].Remedy != "adopt" {
 		t.Errorf("%+v", r)

@@ -13,11 +13,11 @@ import (
 // requestsReport is a serviceReport with what the load balancers count.
 type requestsReport struct {
 	serviceReport
-	Requests *api.RequestsResponse `json:"requests,omitempty"` // nil without a load balancer, and with an earlier agent
+	Requests *api.RequestsResponse `json:"requests,omitempty"` // nil without a load balancer, and with Serf
 }
 
-// explainRequests is explainService with the requests. It must be the last use of cl, because an
-// agent of an earlier version closes the connection.
+// explainRequests is explainService with the requests. It must be the last use of cl, because a
+// Serf agent closes the connection.
 func explainRequests(ctx context.Context, cl *client.Client, name string) (r requestsReport, err error) {
 	r.serviceReport, err = explainService(ctx, cl, name)
 	if err != nil || len(r.Instances) == 0 {

@@ -84,8 +84,7 @@ earlier values, and a freeze.`,
 func describeAgent(ctx context.Context, cl *client.Client) (api.BackupResponse, error) {
 	agent, err := cl.Backup(ctx, api.BackupRequest{})
 	if errors.Is(err, client.ErrUnsupported) {
-		err = fmt.Errorf("%w: it runs Serf or an earlier version; "+
-			"upgrade and restart it, or use 'gossip kv export' and 'gossip kv import'", err)
+		err = fmt.Errorf("%w: it runs Serf", err)
 	}
 	return agent, err
 }

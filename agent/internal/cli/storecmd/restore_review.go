@@ -43,7 +43,7 @@ func (r *restoreRun) review(p restore.Plan) error {
 
 	switch {
 	case len(p.Unknown) > 0:
-		fmt.Fprintf(&text, "Handlers may also run on these members, which are down, do not answer, or run an earlier version: %s\n",
+		fmt.Fprintf(&text, "Handlers may also run on these members, which are down or do not answer: %s\n",
 			output.Clean(phrase.Some(p.Unknown)))
 	case len(p.Handlers) == 0 && !p.Agent.Waiting:
 		// This is not promised if the agent waits to found the cluster: hosts that join it later
@@ -62,10 +62,6 @@ func (r *restoreRun) review(p restore.Plan) error {
 	}
 
 	r.WarnAbout(p.Tokens.Warnings)
-	if r.Rebuilds(p.Agent) && !p.KeepsVersions {
-		r.Warnf("this agent is too old to keep the versions of the backup; " +
-			"if old hosts return, the backup overwrites their newer values")
-	}
 	if err := reviewProtected(r.Env, p.Plan, p.Options, restoreWords, r.input); err != nil {
 		return err
 	}

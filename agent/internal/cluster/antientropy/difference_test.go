@@ -33,18 +33,18 @@ func TestWhenADifferenceReplacesTheState(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct {
 		members, answer int
-		earlier, want   bool
+		fails, want     bool
 	}{
-		"a large cluster":    {members: 1000, answer: differenceRoom, want: true},
-		"a small one":        {members: largeCluster, answer: 1},
-		"it does not help":   {members: 1000},
-		"an earlier release": {members: 1000, answer: 1, earlier: true},
+		"a large cluster":   {members: 1000, answer: differenceRoom, want: true},
+		"a small one":       {members: largeCluster, answer: 1},
+		"it does not help":  {members: 1000},
+		"the request fails": {members: 1000, answer: 1, fails: true},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			p := pair{peers: map[string]*peer.Peer{}}
 			for _, self := range []string{"a", "b"} {
 				one := peer.New(peer.Config{Self: self, Find: func(string) (peer.Member, bool) { return peer.Member{GossipAgent: true}, true }})
-				if p.peers[self] = one; !tt.earlier {
+				if p.peers[self] = one; !tt.fails {
 					one.Handle(peer.KindMembers, func(string, []byte, int) ([]byte, error) { return make([]byte, tt.answer), nil })
 				}
 				one.Start(p)

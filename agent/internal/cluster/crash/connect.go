@@ -16,7 +16,7 @@ import (
 
 // attemptFailed follows the outcome in an answer if the connection has failed in the network. The
 // outcome unknown does not show that: it is also the answer about a member that is not listed as
-// alive. Versions up to 0.7.0 neither send nor read this byte.
+// alive.
 const attemptFailed = 1
 
 // Answer is the peer.Handler that connects to the member whose name is the body. It takes at most

@@ -58,17 +58,3 @@ func (l *Local) serviceAddresses() (found []api.Finding) {
 	}
 	return found
 }
-
-// ignoresWAN reports a member that exports services, but does not know the WAN addresses of members.
-func (m *Member) ignoresWAN(self Local) []api.Finding {
-	if !self.Addresses.WAN || m.Health.ExportsWAN || m.Health.Datacenter == "" {
-		return nil
-	}
-	return []api.Finding{{
-		Check:  checkSites,
-		Level:  api.LevelWarn,
-		Code:   codes.WANIgnored,
-		Text:   "its version ignores the WAN addresses of members, so a site that follows it gets their local addresses",
-		Remedy: "upgrade it",
-	}}
-}

@@ -60,8 +60,8 @@ type Health struct {
 	Alive      int      `json:"n"`           // live members in its view
 	Distrust   string   `json:"d,omitempty"` // why its view should not be believed
 	Waiting    int      `json:"w,omitempty"` // events that wait for handlers
-	Datacenter string   `json:"c,omitempty"` // earlier versions have none
-	ExportsWAN bool     `json:"x,omitempty"` // it gives the WAN addresses of members to other sites
+	Datacenter string   `json:"c,omitempty"`
+	ExportsWAN bool     `json:"x,omitempty"` // always true; without it, 0.10.0 warns
 }
 
 // Member is what was measured of one member. Out is the direction from this agent to the member,
@@ -256,7 +256,7 @@ func (m *Member) examineHealth(self Local) []api.Finding {
 		load("load", m.Health.Queues, m.Health.Score, m.Health.Waiting),
 		m.view(self),
 	}
-	return slices.Concat(found, m.datacenter(self), m.ignoresWAN(self))
+	return append(found, m.datacenter(self)...)
 }
 
 // query reports whether a Serf agent answers a query by gossip.

@@ -25,7 +25,7 @@ func ExamineSite(site api.Site) (found []api.Finding) {
 			Code:  codes.SiteDown,
 			Text:  fmt.Sprintf("%s is %s: %s", site.Name, site.State, site.Problem),
 			Remedy: "`gossip sites` shows each gateway; " +
-				"if the site is no longer needed, remove its block, or run `sudo gossip sites forget`",
+				"if the site is no longer needed, remove its block, or run `sudo gossip sites rm`",
 		}}
 	}
 
@@ -78,7 +78,7 @@ func ExamineRules(checks []api.FailoverCheck) (found []api.Finding) {
 
 // datacenter reports a member that answers under another name of the site.
 func (m *Member) datacenter(self Local) []api.Finding {
-	if m.Health.Datacenter == "" || m.Health.Datacenter == self.Datacenter {
+	if m.Health.Datacenter == self.Datacenter {
 		return nil
 	}
 	return []api.Finding{{

@@ -100,8 +100,8 @@ type outgoing struct {
 }
 
 // push sends a message if its type is urgent, or queues it if a round was sent just now. by is how
-// the message arrived. The messages in more go into the same round. The caller must not reuse any.
-func (p *eagerPush) push(msg []byte, by route, more ...[]byte) {
+// the message arrived. The caller must not reuse it.
+func (p *eagerPush) push(msg []byte, by route) {
 	if p.fanout == 0 || !urgent(wire.Type(msg[0])) {
 		return
 	}
@@ -111,9 +111,6 @@ func (p *eagerPush) push(msg []byte, by route, more ...[]byte) {
 	roundRequested := !wasEmpty && !p.onlyCopies
 	if len(p.pending) < pushQueueDepth {
 		p.pending = append(p.pending, outgoing{msg, by})
-		for _, msg := range more {
-			p.pending = append(p.pending, outgoing{msg, by})
-		}
 	} else {
 		p.dropped++
 	}

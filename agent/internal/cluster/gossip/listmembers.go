@@ -24,7 +24,7 @@ var (
 // Listing is what an agent reports about its cluster.
 type Listing struct {
 	Members map[string]netip.AddrPort // those that are alive, by name
-	Site    string                    // "" from Serf, and from versions before 0.5.0
+	Site    string                    // "" from Serf
 }
 
 // ListMembers reads the live members of the agent at an address, for a program that is not an

@@ -81,18 +81,15 @@ func (g *Gossip) SendReliable(to netip.AddrPort, node string, msg []byte) error 
 	return g.list.SendReliable(&memberlist.Node{Name: node, Addr: to.Addr().AsSlice(), Port: to.Port()}, msg)
 }
 
-// PushEntry sends the messages of one entry, of at most EntryRoom bytes, to a few random gossip agents, or
-// those of an own entry to all of DirectPeers. Messages may get lost.
-func (g *Gossip) PushEntry(msgs [][]byte, own bool) {
-	typed := make([][]byte, len(msgs))
-	for i, msg := range msgs {
-		typed[i] = entryMessage(msg)
-	}
-	by := g.seen.forward(typed[0])
+// PushEntry sends the message of one entry, of at most EntryRoom bytes, to a few random gossip agents, or
+// that of an own entry to all of DirectPeers. It may get lost.
+func (g *Gossip) PushEntry(msg []byte, own bool) {
+	msg = entryMessage(msg)
+	by := g.seen.forward(msg)
 	if by == routeOwn && !own { // the entry was fetched, or arrived in another form
 		by = routeRelayed
 	}
-	g.eagerPush.push(typed[0], by, typed[1:]...)
+	g.eagerPush.push(msg, by)
 }
 
 func entryMessage(msg []byte) []byte { return slices.Concat([]byte{byte(wire.TypeEntry)}, msg) }

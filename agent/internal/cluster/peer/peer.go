@@ -45,7 +45,7 @@ var (
 	// ErrNoAnswer means that no answer arrived in time.
 	ErrNoAnswer = errors.New("no answer")
 	// ErrUnknownKind means that the member runs another version, which does not know the request.
-	// Test for it with Unsupported or Predates.
+	// Test for it with Unsupported.
 	ErrUnknownKind = errors.New("the member's version of the agent does not answer this")
 	// ErrTooLong means that the answer does not fit into a packet: use AskLarge.
 	ErrTooLong = errors.New("the answer is too long")
@@ -332,7 +332,7 @@ func (p *Peer) recordSend(to string, err error) {
 // handle runs the handler for a request, and returns an answer that fits the allowed length. That
 // is the length of the request, or MaxLarge if the request has a valid token.
 func (p *Peer) handle(req request) wire.Answer {
-	a := wire.Answer{ID: req.ID, Capability: uint8(Current), From: p.cfg.Self}
+	a := wire.Answer{ID: req.ID, Capability: capability, From: p.cfg.Self}
 	if req.Flags&wire.FlagToken != 0 {
 		valid := p.admitLarge(&req) // removes the token, and raises req.length
 		if !valid {
@@ -406,8 +406,6 @@ type Reply struct {
 	Received time.Time
 	Size     int  // bytes of the whole answer
 	NoUDP    bool // Call got no answer by UDP
-	// Capability is that of the member. A relaying member of an earlier version erases it.
-	Capability Capability
 }
 
 // Middle returns the estimated time at which the member answered.
@@ -476,14 +474,14 @@ func (p *Peer) Ask(ctx context.Context, name string, kind uint8, body []byte, o 
 func (p *Peer) askSelf(kind uint8, body []byte) (Reply, error) {
 	h, ok := p.handlers[kind]
 	if !ok {
-		return Reply{Capability: Current}, ErrUnknownKind
+		return Reply{}, ErrUnknownKind
 	}
 	sent := time.Now()
 	out, err := h(p.cfg.Self, body, MaxPacket-wire.PeerOverhead-len(p.cfg.Self))
 	if err != nil {
-		return Reply{Capability: Current}, &RefusedError{err.Error()}
+		return Reply{}, &RefusedError{err.Error()}
 	}
-	return Reply{Body: out, Sent: sent, Received: time.Now(), Size: len(out), Capability: Current}, nil
+	return Reply{Body: out, Sent: sent, Received: time.Now(), Size: len(out)}, nil
 }
 
 // exchange sends a request to the member m with the given name, and waits for the answer. It repeats
@@ -555,11 +553,10 @@ func (p *Peer) exchange(
 				return wire.Answer{}, Reply{}, &WrongMemberError{Asked: name, Answered: a.From}
 			}
 			return a.Answer, Reply{
-				Body:       a.Body,
-				Sent:       sent,
-				Received:   a.at,
-				Size:       a.size,
-				Capability: Capability(a.Capability),
+				Body:     a.Body,
+				Sent:     sent,
+				Received: a.at,
+				Size:     a.size,
 			}, nil
 		case <-timer.C:
 			// No answer in time: try again.

@@ -28,7 +28,7 @@ const (
 )
 
 const (
-	// magic has a space, so earlier versions refuse a bundle as an invalid release.
+	// magic has a space, so a bundle is never a valid name of a release.
 	magic   = "gossip-files "
 	version = "1"
 	maxLine = 400

@@ -30,7 +30,7 @@ func (l *list) addDeploys(services []api.DeployStatus) {
 func (l *list) addHostsWithoutRelease(s api.DeployStatus) {
 	var unhandled, behind []string
 	for _, h := range s.Hosts {
-		// Skip hosts that are down or in maintenance (LeftOut), or whose agent is too old for deploys.
+		// Skip hosts that are down or in maintenance (LeftOut), or that run Serf.
 		cannotReport := h.State.LeftOut() || h.State == api.HostOutdated
 		if !h.Serves || cannotReport {
 			continue

@@ -36,7 +36,7 @@ func TestCheck(t *testing.T) {
 			h.edit(tt.from, tt.to)
 			h.write(cmp.Or(tt.file, "unused"), "include: [compose.yaml, theirs]")
 			h.want(fmt.Sprint(h.Check(h.t.Context())), tt.want)
-			h.want(h.do(protocol.ForDeploy, "v2", "a"), "[*]") // a unit of 0.5.0 keeps deploying
+			h.want(h.do(protocol.ForDeploy, "v2", "a"), "[*]") // an existing unit keeps deploying
 		})
 	}
 }

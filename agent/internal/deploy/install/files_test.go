@@ -9,7 +9,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/gossip/gossip/agent/format"
 	"github.com/gossip/gossip/agent/internal/deploy/bundle"
 	"github.com/gossip/gossip/agent/internal/deploy/install/protocol"
 )
@@ -50,19 +49,16 @@ func (h keyedHost) wantOriginal() {
 
 func TestChangeToFiles(t *testing.T) {
 	withKey(t, func(h keyedHost) {
-		readableByEarlier := func() bool { return format.CheckJSON("", []byte(h.read(h.path(recordFile))), 1) == nil }
 		h.want(h.accepts().AnyTag, "true")
 		db := *h.find("db")
 		for _, id := range []string{"a", "b"} {
 			h.want(h.send(protocol.ForDeploy, h.seal(id, "name: web", "name: other", `db: {image`, "cache: {image: redis}\n  db: {labels: {gossip.replace: true}, user: other, image"), id), "[]")
 			h.want(h.last().Expected.Project, "web")
 			h.want(h.read(h.envFile()) == "RELEASE=v1\n", "true")
-			h.want(readableByEarlier(), "false")
 			failed := h.find("db").ID
 			h.want(h.do(protocol.ForRollback, "v1", id), "[]")
 			h.wantOriginal()
 			h.want(h.find("cache") == nil && h.find("db").ID != failed && h.find("db").Image == db.Image, "true")
-			h.want(readableByEarlier(), "true")
 		}
 		for _, purpose := range []protocol.Purpose{protocol.ForDeploy, protocol.ForRestart, protocol.ForRepair} {
 			h.want(h.send(purpose, h.seal("good"), string(purpose)), "[]")

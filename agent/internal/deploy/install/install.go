@@ -39,7 +39,6 @@ type Spec struct {
 	Program string // absolute path
 	Port    uint16 // of the service; 0 if it has none
 
-	// Units of 0.5.0 have none of the following.
 	Overrides []string    // absolute paths of further Compose files
 	Project   string      // the name of the Compose project; with "", Compose derives it. See SaveProject
 	Units     []string    // the systemd units that Program starts; without one, the installer restarts them
@@ -81,13 +80,6 @@ WantedBy=sockets.target
 
 // ServerText returns the systemd unit ServerUnit, which runs the installer of the service as root for
 // each request of the agent. program is the path of gossip.
-//
-// After a downgrade, version 0.5.0 must refuse a unit that it cannot carry out. This has two effects:
-//   - Further Compose files use -override. With several -compose, 0.5.0 would silently use the last.
-//   - Options that 0.5.0 does not know come last. There they make its 'service init' fail before it
-//     changes anything.
-//
-// Of several units, version 0.7.0 uses the last, as it does with the same options of 'service init'.
 func (s Spec) ServerText(program string) string {
 	options := ""
 	add := func(name string, values ...string) {

@@ -311,7 +311,7 @@ func (in Installer) lastOf(ctx context.Context, s state) (last Last, err error) 
 		}
 	case last.Expected == nil:
 		// Version 0.5.0 has installed this Compose project, or the details are lost.
-		last.Expected, err = in.expectedOfEarlier(ctx, s.Release)
+		last.Expected, err = in.expectedOfBareRecord(ctx, s.Release)
 	}
 	return last, err
 }

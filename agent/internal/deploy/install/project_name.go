@@ -6,13 +6,12 @@ import (
 	"os"
 )
 
-// nameFile is the extension of the file with Spec.Project. That is not in the unit, so that a service
-// with one Compose file has the unit of 0.5.0, and still deploys after a downgrade.
+// nameFile is the extension of the file with Spec.Project, which is not in the unit.
 const nameFile = ".project"
 
 type projectName struct {
 	Format  int    `json:"format"`
-	Compose string `json:"compose"` // 0.5.0 may have given the unit another file since
+	Compose string `json:"compose"` // the name counts only while the unit has this file
 	Name    string `json:"name"`
 }
 

@@ -21,9 +21,8 @@ import (
 
 const (
 	stateFormat = 1
-	// filesFormat is that of the record while the host has signed files. 0.5.0 refuses it, and would
-	// otherwise run any tag with them.
-	filesFormat = 2
+	// recordFormat is that of recordFile. Format 1 has the same fields.
+	recordFormat = 2
 
 	// The extensions of the files of a service in Installer.StateDir.
 	recordFile  = ".json"
@@ -37,12 +36,12 @@ type state struct {
 	signed signed
 }
 
-// record is the file that 0.5.0 also reads and writes. It has these states:
+// record is the content of recordFile. It has these states:
 //
 //	state     Release  Install     meaning
 //	open      ""       ""          no install has ended, or it was forgotten; no order is skipped
 //	current   set      Last.ID     details.Last describes the host
-//	earlier   set      any other   0.5.0 has installed it, or the details are lost; Docker is asked
+//	bare      set      any other   0.5.0 has installed it, or the details are lost; Docker is asked
 //
 // An install saves "open" before its first change, and "current" after its last.
 type record struct {
@@ -51,13 +50,13 @@ type record struct {
 	Release string `json:"release,omitempty"`
 	Source  string `json:"source,omitempty"`
 	Files   string `json:"files,omitempty"` // see bundle.ID
-	// Install is the ID of that install. 0.5.0 drops it, which marks details.Last as outdated.
+	// Install is the ID of that install.
 	Install string `json:"install,omitempty"`
 	// Images has the images of each release that was installed or pulled, the latest first.
 	Images []images `json:"images,omitempty"`
 }
 
-// details is the content of detailsFile, which version 0.5.0 does not know. It has secrets.
+// details is the content of detailsFile. It has secrets.
 type details struct {
 	Last    installed `json:"last,omitzero"`
 	Attempt attempt   `json:"attempt,omitzero"`
@@ -67,7 +66,7 @@ type details struct {
 	Healthy map[string]bool `json:"healthy,omitempty"`
 	// Underway belongs to the install that has left the record open.
 	Underway *observe.Underway `json:"underway,omitempty"`
-	// History is kept by installs with files. 0.6.0 drops it at its next install.
+	// History is kept by installs with files.
 	History plan.History `json:"history,omitzero"`
 }
 
@@ -142,7 +141,7 @@ func (in Installer) load() (state, error) {
 	}
 }
 
-func readRecord(path string) (record, error) { return readFormat[record](path, filesFormat) }
+func readRecord(path string) (record, error) { return readFormat[record](path, recordFormat) }
 
 func readState[T any](path string) (T, error) { return readFormat[T](path, stateFormat) }
 
@@ -184,11 +183,7 @@ func (in Installer) save(s state) error {
 		return err
 	}
 
-	// Version 0.5.0 refuses filesFormat. Otherwise it would run any unsigned tag with signed files.
-	s.Format = stateFormat
-	if s.signed.Active || s.Files != "" {
-		s.Format = filesFormat
-	}
+	s.Format = recordFormat
 	return in.savePart(recordFile, s.record)
 }
 

@@ -138,7 +138,7 @@ func refusal(name string, hosts []api.DeployHost) error {
 		return names
 	}
 
-	old := in(api.HostOutdated)
+	serf := in(api.HostOutdated)
 	unhandled := in(api.HostNoHandler)
 	unchecked := in(api.HostNoCheck)
 	anyIncluded := slices.ContainsFunc(hosts, func(h api.DeployHost) bool { return !h.State.LeftOut() })
@@ -148,9 +148,9 @@ func refusal(name string, hosts []api.DeployHost) error {
 	case len(hosts) == 0:
 		return fmt.Errorf("no host has a service %q; check the name with 'gossip service ls -all', or run %s on its hosts",
 			name, prepare)
-	case len(old) > 0:
-		return fmt.Errorf("the agent is too old for deploys on %s; upgrade it, or use 'gossip rollout start'",
-			phrase.Some(old))
+	case len(serf) > 0:
+		return fmt.Errorf("the agent is Serf on %s; replace it with gossip, or use 'gossip rollout start'",
+			phrase.Some(serf))
 	case len(unhandled) > 0:
 		return fmt.Errorf("%s has no handler for %s on %s; run %s there",
 			name, api.DeployKey(name), phrase.Some(unhandled), prepare)

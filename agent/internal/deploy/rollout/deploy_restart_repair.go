@@ -25,7 +25,7 @@ func checkReinstall(k kind.Kind, hosts []api.DeployHost) error {
 	switch {
 	case k == kind.Restart && len(unable) > 0:
 		return fmt.Errorf("nothing would restart on %s; "+
-			"a restart requires gossip 0.6.0, and 'gossip service init' with -compose or -run", phrase.Some(unable))
+			"a restart requires 'gossip service init' with -compose or -run", phrase.Some(unable))
 	case k == kind.Repair && !slices.ContainsFunc(hosts, api.DeployHost.NeedsRepair):
 		return errors.New("no host needs a repair")
 	}

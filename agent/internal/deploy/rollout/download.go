@@ -84,7 +84,7 @@ func (m *Manager) download(ctx context.Context, plan *decide.Plan) error {
 
 // awaitDownload waits until this host has the container images of a deploy. Only a missing image, a
 // refused release or the timeout fails the member. After any other error, the install is still
-// tried. For example, an installer of version 0.5.0 cannot download in advance.
+// tried.
 func (w *member) awaitDownload(phase context.Context) outcome {
 	if !w.needsDownload(w.plan) {
 		return outcome{}

@@ -35,7 +35,7 @@ func (m *Manager) cachedKeys() map[string]string {
 }
 
 // Readers returns, for each key, the live members that have a handler or template for it. Members that
-// are silent, or whose version cannot answer, may have one, so they are included.
+// are silent may have one, so they are included.
 func (m *Manager) Readers(ctx context.Context, keys []string) map[string][]string {
 	var asked []string
 	for _, member := range m.cfg.View.Load().Members {
@@ -44,7 +44,7 @@ func (m *Manager) Readers(ctx context.Context, keys []string) map[string][]strin
 		}
 	}
 
-	// A member that gives no usable answer is not asked again, because each question to a silent
+	// A member that gives no answer is not asked again, because each question to a silent
 	// member takes seconds. It is assumed to read that key, and all following keys.
 	var assumedReaders []string
 	readers := map[string][]string{}
@@ -52,7 +52,7 @@ func (m *Manager) Readers(ctx context.Context, keys []string) map[string][]strin
 		answers := m.askAll(ctx, asked, question{Key: key}, nil)
 		var knownReaders, askAgain []string
 		for _, name := range asked {
-			if !hasUsableAnswer(answers, name) {
+			if !hasAnswered(answers, name) {
 				assumedReaders = append(assumedReaders, name)
 				continue
 			}

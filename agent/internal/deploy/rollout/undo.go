@@ -80,7 +80,7 @@ func (m *Manager) undoRequest(
 		// The undo of a deploy goes to all hosts of the service.
 		u.Options.Members = nil
 		u.Options.Tags = nil
-		// Agents up to version 0.5.0 would otherwise bring the bad release back after a failure.
+		// A failure must not bring the bad release back.
 		u.Options.OnFailure = api.OnFailurePause
 	}
 

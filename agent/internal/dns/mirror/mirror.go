@@ -242,8 +242,8 @@ func (m *Mirror) settling() bool {
 // assessor is the assessor of the store.
 type assessor struct{ m *Mirror }
 
-// Assess returns how reliable the members are, and which are held. Serf agents and earlier versions
-// report no holds, and a restarted agent cannot, so the mirror adds its own.
+// Assess returns how reliable the members are, and which are held. Serf agents report no holds,
+// and a restarted agent cannot, so the mirror adds its own.
 func (j assessor) Assess(members []*view.Member) (a view.Assessment) {
 	a = j.m.assess(members)
 

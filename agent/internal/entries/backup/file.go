@@ -35,8 +35,8 @@ type File struct {
 	// Tokens has api.TokenExportResponse.Records, and FileTokens the lines of the agent's tokens_file.
 	Tokens     []string `json:"tokens,omitempty"`
 	FileTokens []string `json:"tokens_file,omitempty"`
-	// Versions has "VERSION CREATED PREVIOUS WRITER" by the key in the store. Version 0.4.0 neither
-	// writes nor reads it.
+	// Versions has "VERSION CREATED PREVIOUS WRITER" by the key in the store. Backups of version
+	// 0.4.0 lack it.
 	Versions map[string]string `json:"versions,omitempty"`
 	// Entries are as in package export.
 	Entries []api.Entry `json:"-"`

@@ -30,7 +30,6 @@ func Write(w io.Writer, entries iter.Seq[api.Entry]) error {
 		case e.Deleted || kv.Reserved(e.Key):
 			continue
 		case e.Protected:
-			// The field has its own line, so that a user can delete it to import into an earlier version.
 			mark = "\n    \"protected\": true,"
 		}
 

@@ -186,8 +186,8 @@ func askIn(scope Scope, other *Store, limit int, kinds *[]byte) Ask {
 	}
 }
 
-// Either side alone keeps the private entries of two stores apart: an earlier version asks for all
-// entries, and answers with all.
+// Either side alone keeps the private entries of two stores apart, even if the other asks for all
+// entries, or answers with all.
 func TestOtherStoreGetsOnlyPublicEntries(t *testing.T) {
 	t.Parallel()
 	const service = ServicePrefix + "b/web"
@@ -583,7 +583,7 @@ func TestStoreHasTheEntryOfABoundMessage(t *testing.T) {
 	}
 }
 
-// Agents of earlier versions know these numbers.
+// Agents of the last release know these numbers.
 func TestNumbersOfQuestionsAndPhases(t *testing.T) {
 	t.Parallel()
 	questions := fmt.Sprint(askDigest, askBuckets, askEntries, askValues, askChanges)

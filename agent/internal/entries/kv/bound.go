@@ -7,11 +7,8 @@ import "encoding/binary"
 // Its field for the writer holds the tag of the store and the value. The writer is named as the
 // agent to ask.
 //
-// So earlier versions fetch the value, as all agents do with a larger one, and the IDs are compared
-// then. All agents forward the same bytes, by which copies are recognised.
-
-// maxBound is what earlier versions accept in place of the writer, less the tag.
-const maxBound = maxWriter - 8
+// A value that does not fit is only announced, and the IDs are compared when it is fetched. All
+// agents forward the same bytes, by which copies are recognised.
 
 // Tag is the short form of an ID in messages.
 type Tag uint64
@@ -22,28 +19,13 @@ func (id ID) Tag() Tag { return Tag(mix(hash64(offset64, id.Name))) }
 // AppendBound is AppendMessage for an entry that only stores with an ID may take.
 func (e *Entry) AppendBound(b []byte, id ID, from string, limit int) []byte {
 	start := len(b)
-	if len(e.Value) <= maxBound {
+	if len(e.Value) < limit {
 		b = e.appendBound(b, id)
 		if len(b)-start <= limit {
 			return b
 		}
 	}
 	return appendBytes(e.appendAnnouncement(b[:start]), from)
-}
-
-// BoundPair returns two messages for a value that is too long for AppendBound, or nil unless they fit into
-// limit bytes. The first has the value. Earlier versions drop it, and fetch what the second
-// announces.
-func (e *Entry) BoundPair(id ID, limit int) [][]byte {
-	if len(e.Value) <= maxBound || len(e.Value) > limit {
-		return nil
-	}
-	whole := e.appendBound(nil, id)
-	announced := appendBytes(e.appendAnnouncement(nil), e.Writer)
-	if len(whole)+len(announced) > limit {
-		return nil
-	}
-	return [][]byte{whole, announced}
 }
 
 func (e *Entry) appendBound(b []byte, id ID) []byte {

@@ -4,38 +4,27 @@ import (
 	"bytes"
 	"errors"
 	"reflect"
-	"strings"
 	"testing"
 	"time"
 )
 
-// Earlier releases drop a message with more than maxWriter bytes in place of the writer.
 func TestBoundMessages(t *testing.T) {
 	t.Parallel()
 	const limit = 1300
 	id := ID{Name: "id"}
-	for size, inMessage := range map[int]bool{0: true, maxBound: true, maxBound + 1: true, 1024: true, limit - 50: false, MaxValue: false} {
+	for size, inMessage := range map[int]bool{0: true, maxWriter: true, 1024: true, limit - 50: true, limit - 10: false, MaxValue: false} {
 		written, err := New(Config{Writer: "a", Limit: 4 * MaxValue}).Write(time.Now(), Write{Key: "k", Value: make([]byte, size)})
 		if err != nil {
 			t.Fatal(err)
 		}
 		e := written[0]
-		msgs := e.BoundPair(id, limit)
-		if msgs == nil {
-			msgs = [][]byte{e.AppendBound(nil, id, "b", limit)}
-		}
-		carried, announced := false, false
-		for _, msg := range msgs {
-			head, from, err := DecodeMessage(msg)
-			if err != nil {
-				t.Fatalf("%d bytes: %v", size, err)
-			}
-			announced = announced || len(head.Writer) <= maxWriter && head.sum == e.sum && from != ""
-			whole, tag, _ := Unbind(msg, head, from)
-			carried = carried || whole != nil && tag == id.Tag() && bytes.Equal(whole.Append(nil), e.Append(nil))
-		}
-		if length := len(bytes.Join(msgs, nil)); carried != inMessage || !announced || length > limit {
-			t.Errorf("%d bytes: value in a message: %t, announced to earlier releases: %t, length %d", size, carried, announced, length)
+		msg := e.AppendBound(nil, id, "b", limit)
+		head, from := received(t, msg)
+		whole, tag, _ := Unbind(msg, head, from)
+		carried := whole != nil && tag == id.Tag() && bytes.Equal(whole.Append(nil), e.Append(nil))
+		announced := whole == nil && head.sum == e.sum && from == "b"
+		if carried != inMessage || announced == inMessage || len(msg) > limit {
+			t.Errorf("%d bytes: value in the message: %t, only announced: %t, length %d", size, carried, announced, len(msg))
 		}
 	}
 }
@@ -45,19 +34,6 @@ func TestTagOfReleases(t *testing.T) {
 	t.Parallel()
 	if got := (ID{Name: "0123456789abcdef", Birth: "ignored"}).Tag(); got != 0x5ff6c45c9b635362 {
 		t.Errorf("got %#x", got)
-	}
-}
-
-func TestValuesNearTheBoundOfEarlierReleases(t *testing.T) {
-	t.Parallel()
-	for size, needsPair := range map[int]bool{504: false, 505: true} {
-		e := put(t, newStore("a"), start, "k", strings.Repeat("v", size))
-		if got := e.BoundPair(ID{}, 1300) != nil; got != needsPair {
-			t.Errorf("%d bytes: a pair of messages: %t", size, got)
-		}
-		if hasValue := bytes.Contains(e.AppendBound(nil, ID{}, "b", 1300), e.Value); hasValue == needsPair {
-			t.Errorf("%d bytes: the single message has the value: %t", size, hasValue)
-		}
 	}
 }
 

@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// Files and agents of earlier versions have this encoding. It must not change.
+// Stored files and agents of the last release have this encoding. It must not change.
 func TestEncodingOfReleases(t *testing.T) {
 	t.Parallel()
 	// The key, the version, its distances to Previous and Created, the writer, and the flags.

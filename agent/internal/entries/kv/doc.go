@@ -10,7 +10,7 @@
 //
 // Equal versions are reissued. Two writers can choose the same version. An agent that replaces the
 // loser stores the winner one version higher, and all agents do that alike. So handlers, watches
-// and conditional writes notice the change, also in earlier versions of gossip.
+// and conditional writes notice the change.
 //
 // A missing entry does not prove a deletion. An agent drops an entry that a peer lacks only if the
 // peer has forgotten tombstones from the time that the agent was away, and must have known the
@@ -20,13 +20,11 @@
 //
 // # Messages
 //
-// The status and the definition of an instance are one entry. Two entries could arrive apart, and
-// earlier versions would read only one. Instead, the message of a changed status leaves out the
-// definition (tail.go). Earlier versions read it as an announcement and fetch the entry, so no
-// agent must know which version the others run.
+// The status and the definition of an instance are one entry. Two entries could arrive apart.
+// Instead, the message of a changed status leaves out the definition (tail.go). An agent that lacks
+// the definition reads it as an announcement, and fetches the entry.
 //
-// A pushed entry of an operator names its store (bound.go), in the same way. Earlier versions drop
-// that message if the value has over 504 bytes, so a plain announcement follows it. Only the writer
-// sends to all members: a forwarded message can differ from the received one, so its bytes do not
-// show whose it is.
+// A pushed entry of an operator names its store (bound.go), in the same way. Only the writer sends
+// to all members: a forwarded message can differ from the received one, so its bytes do not show
+// whose it is.
 package kv

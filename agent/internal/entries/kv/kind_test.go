@@ -2,7 +2,7 @@ package kv
 
 import "testing"
 
-// Earlier releases have these properties in their code, so they must not change.
+// The last release has these properties in its code, so they must not change.
 func TestKindsOfReleases(t *testing.T) {
 	t.Parallel()
 	for key, want := range map[string][2]bool{

@@ -9,7 +9,7 @@ import (
 )
 
 // ProtectPrefix and a key are the mark of a key that only Promote and Repair may change. The mark is an
-// entry of its own, so earlier versions store and forward it, and it does not depend on the value.
+// entry of its own, so it does not depend on the value.
 
 // maxMarks keeps the marks from taking the room of services, and their list within one response.
 const maxMarks = 5000

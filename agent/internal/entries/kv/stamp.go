@@ -6,8 +6,8 @@ import "hash/crc32"
 // without contact can choose the same one. The zero Stamp belongs to no entry.
 type Stamp struct {
 	Version Version
-	// Sum is a checksum of the writer and the value. It is 0 if unknown: earlier versions neither
-	// save nor send it.
+	// Sum is a checksum of the writer and the value. It is 0 if unknown: the first versions
+	// have saved marks without it.
 	Sum uint32
 }
 

@@ -6,7 +6,7 @@ import (
 )
 
 // ClusterKey returns the key of an ID; see package origin. As entries, IDs are saved and merged like
-// all others, also by earlier versions.
+// all others.
 func ClusterKey(id string) string { return clusterPrefix + id }
 
 // ID identifies a store.

@@ -14,8 +14,8 @@ import (
 	"github.com/gossip/gossip/agent/internal/entries/kv"
 )
 
-// The buckets of the file. Version 0.2.0 knows entries, handled and meta, and leaves the others
-// unchanged.
+// The buckets of the file. In a file that version 0.2.0 has written last, only entries, handled and
+// meta are up to date.
 var (
 	entriesBucket = []byte("entries") // key: encoded entry
 	sumsBucket    = []byte("sums")    // key: version and checksum of the encoded entry

@@ -11,7 +11,7 @@ import (
 )
 
 // sumKey is where the bucket of a handler has the checksum of a mark. No entry has such a key, and
-// earlier versions skip values that are not 8 bytes long.
+// its value is not 8 bytes long, as that of a mark is.
 func sumKey(key string) []byte { return []byte("\x00" + key) }
 
 // Handled returns the marks of a handler by key. A mark is the version and checksum of the entry that

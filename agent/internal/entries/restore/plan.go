@@ -124,8 +124,8 @@ func (r *Request) Plan(
 	if r.Found && !isNew(p.Agent) && p.Count() > 0 {
 		return p, ErrClusterRuns
 	}
-	// A lost cluster gets its entries with the versions of the backup, if the agent supports that.
-	p.KeepsVersions = r.Rebuilds(p.Agent) && p.Agent.KeepsVersions
+	// A lost cluster gets its entries with the versions of the backup.
+	p.KeepsVersions = r.Rebuilds(p.Agent)
 
 	// Find the handlers that the changes would run.
 	if len(p.Changed) == 0 {

@@ -122,8 +122,8 @@ func (i *instance) checks() []checkShape {
 	}
 	statusShown := i.statusShownBy(list)
 
-	// Fabio and others ignore an instance without a check, so add one. Agents of earlier versions
-	// publish no checks at all, so this check may also have to show the status of the instance.
+	// Fabio and others ignore an instance without a check, so add one. If no other check shows the
+	// status of the instance, this one does.
 	if i.lacksChecks() {
 		defaults := service.DefaultCheck(i.ID, i.Name)
 		if statusShown {

@@ -56,7 +56,7 @@ func (alone) Call(context.Context, string, uint8, []byte, peer.Options) (peer.Re
 	return peer.Reply{}, peer.ErrStock
 }
 
-func (alone) PushEntry([][]byte, bool) {}
+func (alone) PushEntry([]byte, bool) {}
 
 func (alone) PushEntries([][]byte, bool) {}
 

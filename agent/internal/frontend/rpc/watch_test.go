@@ -76,7 +76,7 @@ func watchServices(t testing.TB, s *testServer, services []string) *link {
 	return l
 }
 
-// watchBackend returns a backend that offers the watch, or one of an earlier release.
+// watchBackend returns a backend that offers the watch, or one that lacks it, as Serf does.
 func watchBackend(watch bool, members ...*view.Member) *fakeBackend {
 	b := newBackend(members...)
 	if watch {

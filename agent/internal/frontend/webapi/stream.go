@@ -45,7 +45,7 @@ type Member struct {
 	Tags     map[string]string `json:"tags"`
 	Services []Instance        `json:"services"`
 	Serf     bool              `json:"serf,omitempty"` // runs Serf
-	// Version is that of a live member's agent, api.VersionSerf or api.VersionEarlier. Only requests
+	// Version is that of a live member's agent, or api.VersionSerf. Only requests
 	// with ?versions get it; in a stream it arrives with a change.
 	Version  string `json:"version,omitempty"`
 	Protocol uint8  `json:"protocol"` // the version that it speaks

@@ -92,7 +92,7 @@ func requestHTTP(ctx context.Context, c definition.Check, dial Dial) (outcome, P
 		body = nil // it repeats the whole URL
 		answer += " to " + redactedURL(hops.away) + advice(c, req)
 		if c.Redirects != definition.RedirectsLocal {
-			status = redirected // earlier versions followed it, and an upgrade must turn nothing critical
+			status = redirected // only a check with redirects = local fails for that
 		}
 	case resp.StatusCode == http.StatusBadRequest, resp.StatusCode/100 == 3:
 		// The application may expect the headers of a load balancer.

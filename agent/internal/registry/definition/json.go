@@ -8,7 +8,7 @@ import (
 // plainService is a Service without its methods.
 type plainService Service
 
-// serviceJSON tells a keep_critical of 0 from none, in a form that earlier versions read.
+// serviceJSON tells a keep_critical of 0 from none.
 type serviceJSON struct {
 	plainService
 	Keep *time.Duration `json:"keep_critical,omitempty"`

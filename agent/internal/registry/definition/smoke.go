@@ -10,7 +10,6 @@ import (
 )
 
 // SmokeMeta is the key of Service.Meta that has the paths of the smoke test, separated by spaces.
-// Unlike a new field, it lets version 0.7.0 start after a downgrade.
 const SmokeMeta = "gossip-smoke"
 
 // BriefSmokeTime is how long a path may take before an install, and still count as passing.

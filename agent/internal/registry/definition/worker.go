@@ -7,8 +7,7 @@ import (
 	"github.com/gossip/gossip/agent/service"
 )
 
-// WorkerMeta is the key of Service.Meta that marks a worker. Unlike a new field, it lets 0.5.0 start
-// after a downgrade. That version sees a service without a check, and refuses to deploy it.
+// WorkerMeta is the key of Service.Meta that marks a worker.
 const WorkerMeta = "gossip-worker"
 
 // IsWorker reports whether the observation of a service is a check. With a port it never is, because

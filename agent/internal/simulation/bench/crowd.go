@@ -175,7 +175,7 @@ func (c *crowd) answer(member string, r wire.Request, limit int) []byte {
 		// After its first line, the request is an ordinary comparison of entries.
 		_, r.Body, _ = bytes.Cut(r.Body, []byte("\n"))
 		fallthrough
-	case peer.KindCompare, peer.KindComparePublic:
+	case peer.KindComparePublic:
 		a.Body, _, err = c.store.Answer(time.Now(), kv.AllEntries, r.Body, max(limit, peer.MaxPacket))
 	default:
 		if c.answerOther != nil {

@@ -31,7 +31,7 @@ func (l *link) usable(now time.Time, site *sites.Site) []*source {
 		switch {
 		case s.confidence.Distrust() == "":
 			usable = append(usable, s)
-		case s.confidence.Synced && s.confidence.Isolated && s.confidence.Measured:
+		case s.confidence.Synced && s.confidence.Isolated:
 			// It is isolated in its site, and exports only the instances that it reaches.
 			isolated = append(isolated, s)
 		}

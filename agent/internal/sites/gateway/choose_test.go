@@ -69,8 +69,8 @@ func TestOnlyOneClusterIsAccepted(t *testing.T) {
 func TestIsolatedSourceIsTheLastChoice(t *testing.T) {
 	t.Parallel()
 	now, us := time.Now(), cluster{sample: []uint32{1, 2, 3}}
-	good, measured, guessing := connected("good", now, us), connected("measured", now, us), connected("guessing", now, us)
-	measured.confidence.Isolated, measured.confidence.Measured, guessing.confidence.Isolated = true, true, true
+	good, measured := connected("good", now, us), connected("measured", now, us)
+	measured.confidence.Isolated = true
 	for name, c := range map[string]struct {
 		sources, want []*source
 		trusting      []string
@@ -78,8 +78,7 @@ func TestIsolatedSourceIsTheLastChoice(t *testing.T) {
 	}{
 		"a better address": {sources: []*source{measured, good}, want: []*source{good}},
 		"a better gateway": {sources: []*source{measured}, trusting: []string{"other"}, isolated: true},
-		"nothing better":   {sources: []*source{guessing, measured}, want: []*source{measured}, trusting: []string{"self"}, isolated: true},
-		"earlier release":  {sources: []*source{guessing}},
+		"nothing better":   {sources: []*source{measured}, want: []*source{measured}, trusting: []string{"self"}, isolated: true},
 	} {
 		l := &link{cfg: Config{Self: "self"}, sources: c.sources}
 		got := l.usable(now, copyOf(sites.Origin{Sample: us.sample, Trusting: c.trusting}, "self"))
@@ -98,7 +97,6 @@ func TestSourceOnTheSameHost(t *testing.T) {
 		{"127.0.0.1", "127.0.0.2:7946", true},
 		{"127.0.0.1", "10.0.0.5:7947", true},
 		{"10.0.0.5", "10.0.0.5:7947", true},
-		{"127.0.0.1", "", true},
 		{"127.0.0.1", "10.0.0.6:7946", false}, // a tunnel
 		{"127.0.0.1", "10.0.0.5:7946", false}, // a tunnel to a host with the same address
 		{"192.0.2.1", "127.0.0.1:7946", false},

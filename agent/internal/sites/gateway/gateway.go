@@ -155,7 +155,7 @@ func (g *Gateway) remove(site string) {
 	g.removed[site] = true
 	report := func(err error) {
 		if err != nil {
-			g.cfg.Log.Error("cannot delete a site that is no longer configured; run 'gossip sites forget'",
+			g.cfg.Log.Error("cannot delete a site that is no longer configured; run 'gossip sites rm'",
 				"site", site, "err", err)
 		}
 	}

@@ -21,10 +21,8 @@ func (at *location) locate(advertised string, self netip.AddrPort) {
 	here := func(ip netip.Addr) bool { return ip.IsLoopback() || slices.Contains(at.hostAddrs, ip) }
 	addr, err := netip.ParseAddrPort(advertised)
 	switch {
-	case !here(at.peer):
+	case err != nil, !here(at.peer):
 		at.sameHost = false
-	case err != nil: // an earlier version sends no address
-		at.sameHost = true
 	default:
 		// The connection leads to this host, but it may be a tunnel. The agent behind a tunnel
 		// advertises another host's address, or exactly the address and port of this agent.

@@ -56,7 +56,7 @@ func (l *link) publish(now time.Time, site *sites.Site) {
 	next.StaleLimit = l.site.StaleLimit
 	next.Problems = l.problems(now, site)
 	next.Faults, next.Expires = l.faults()
-	for _, fault := range next.Faults { // earlier versions read only Problems
+	for _, fault := range next.Faults {
 		if !slices.Contains(next.Problems, fault) {
 			next.Problems = append(next.Problems, fault)
 		}
@@ -145,7 +145,7 @@ func (l *link) updateRoundTrip(renew bool) {
 }
 
 // resign reports that the gateway has stopped. Otherwise its link would count again if the member
-// returned with a version that knows no sites.
+// returned without the site in its settings.
 func (l *link) resign() {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -276,7 +276,7 @@ func explain(err error) (problem string, pause time.Duration) {
 	case errors.Is(err, client.ErrAuth):
 		return "the token is missing or was refused; check token_file, and 'gossip token ls' in that site", refusalPause
 	case errors.Is(err, client.ErrUnsupported):
-		return "the agent cannot export services; upgrade it", refusalPause
+		return "the agent runs Serf, which cannot export services", refusalPause
 	case invalid.Reason == x509.Expired && invalid.Cert != nil:
 		return fmt.Sprintf("its certificate has expired, or a clock is wrong: it is valid from %s to %s",
 			invalid.Cert.NotBefore.Format(time.RFC3339), invalid.Cert.NotAfter.Format(time.RFC3339)), refusalPause

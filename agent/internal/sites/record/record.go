@@ -149,7 +149,7 @@ type Link struct {
 	Tokenless bool `json:"tokenless,omitzero"` // see api.Site
 	// Exports are the services of the scope of its token. None means all, or more than MaxExports.
 	Exports []string `json:"exports,omitempty"`
-	// Faults are also in Problems, where earlier versions read them. See api.SiteGateway.
+	// Faults are also in Problems. See api.SiteGateway.
 	Faults  []string `json:"faults,omitempty"`
 	Expires int64    `json:"expires,omitzero"` // Unix seconds
 }
@@ -158,7 +158,7 @@ type Link struct {
 const MaxExports = 256
 
 // A gateway writes its Link again after each Renewal. Without that, the Link counts only for Lease,
-// because the member may now run a version that knows no sites.
+// because the member may have returned without the site in its settings.
 const (
 	Renewal = 2 * time.Minute
 	Lease   = 5 * time.Minute

@@ -73,7 +73,7 @@ func (s Settings) Origins(births []string) []string {
 	return slices.DeleteFunc(strings.Fields(s.Birth()), func(one string) bool { return !slices.Contains(born, one) })
 }
 
-// Record is what a store saves besides its IDs. Version 0.3.0 reads all fields but the last five.
+// Record is what a store saves besides its IDs.
 type Record struct {
 	// Credentials are those with which the store was last in its cluster.
 	Credentials

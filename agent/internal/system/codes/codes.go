@@ -5,9 +5,6 @@ package codes
 // WaitsFor and the name of a wait are the code for an agent that is not ready.
 const WaitsFor = "waits-for-"
 
-// Other is a problem that an earlier version has reported without a code.
-const Other = "other"
-
 // Services and deploys.
 const (
 	ServiceDown        = "service-down"
@@ -38,7 +35,6 @@ const (
 	MembersFlapping = "members-flapping"
 	MembersSilent   = "members-silent"
 	MembersOpen     = "members-open"
-	AccessUnknown   = "access-unknown"
 	ViewUnreliable  = "view-unreliable"
 	ViewDiffers     = "view-differs"
 	SeedsSilent     = "seeds-silent"
@@ -101,7 +97,6 @@ const (
 	GatewayProblem    = "gateway-problem"
 	SiteAddresses     = "site-addresses"
 	SiteTokenless     = "site-tokenless"
-	WANIgnored        = "wan-ignored"
 	DatacenterDiffers = "datacenter-differs"
 	FailedOver        = "failed-over"
 	FailoverRule      = "failover-rule"

@@ -9,7 +9,7 @@ var InStatus = append([]string{
 	LoopbackInstances, NoHosts, WrongImage, PartDown, OneShotFailed, Tolerated, Drift, NotKnown,
 	HandlerMissing, ReleaseMissing, InstallFailing, RolloutPaused, RollingBack, UndoSpace,
 
-	MembersFailed, MembersFlapping, MembersSilent, MembersOpen, AccessUnknown,
+	MembersFailed, MembersFlapping, MembersSilent, MembersOpen,
 	SeedsSilent, SeedsGone, SeedApart, SeedRefuses,
 	PeerRefused,
 
@@ -26,9 +26,11 @@ var InStatus = append([]string{
 	DNSDown, DNSWaiting, DNSRefusesClients, RecursorsFailing, DNSNames, DNSUpdateFailing,
 	DNSUpdateRejected, DNSUpdateForeign, DNSUpdateNoTransfer, DNSNegativeTTL, DNSSecondaryBehind,
 	ResolverMisconfigured,
-
-	Other,
 }, ofBalancers...)
+
+// Retired has the codes that 'gossip status' no longer reports. -fail-on still accepts them, because
+// an error would raise the alert of each heartbeat that names one.
+var Retired = []string{"access-unknown", "other"}
 
 // ofBalancers repeats the codes of load balancers. Most of their constants are in the module of
 // gossip-lbsync.
@@ -46,7 +48,7 @@ var ofBalancers = []string{
 var OutsideStatus = []string{
 	// gossip doctor
 	ViewUnreliable, ViewDiffers, UDPBlocked, PacketLoss, PathMTU, QueryUnanswered,
-	ClockSkew, AddressMismatch, AddressTranslated, WANIgnored, DatacenterDiffers,
+	ClockSkew, AddressMismatch, AddressTranslated, DatacenterDiffers,
 
 	// gossip dns check
 	DNSWrongZone, DNSOtherServer, DNSWithoutTCP, NameUnknown, AnswerTooLarge, ResolverDown,

@@ -12,8 +12,7 @@ import (
 // launchd job.
 const Name = "gossip"
 
-// Argument follows the flags of 'gossip agent', and makes the agent run as this service. Version
-// 0.7.0 ignores it, but would refuse an unknown flag or setting after a downgrade. Unlike an
+// Argument follows the flags of 'gossip agent', and makes the agent run as this service. Unlike an
 // environment variable, it does not reach an agent that a handler starts.
 const Argument = "as-service"
 

@@ -272,7 +272,7 @@ func (b *Balancers) ask(ctx context.Context, member string, q question) (a answe
 
 	err := b.call(ctx, member, q, &a)
 	if peer.Unsupported(err) {
-		return answer{Waiting: "its member now runs Serf or an earlier version", Gone: true, Lost: true}, false
+		return answer{Waiting: "its member now runs Serf", Gone: true, Lost: true}, false
 	}
 	if err != nil {
 		return answer{Waiting: "cannot ask its agent: " + err.Error(), Gone: true}, true

@@ -51,7 +51,7 @@ func TestConfirm(t *testing.T) {
 		"silent agent":        {[]fault{silent}, time.Minute, `^15s 0 \[\] \[.*cannot ask its agent.*\] <nil>`},
 		"silent, forced":      {[]fault{silent, forced}, time.Minute, `^15s 0 \[.*cannot ask its agent.*\] \[\] <nil>`},
 		"isolated, forced":    {[]fault{cut, failed, silent, forced}, time.Minute, `^0s 0 \[.*no answer.*\] \[\] <nil>`},
-		"rolled back to Serf": {[]fault{serf}, time.Minute, `^0s 0 \[\] \[.*earlier version.*\] <nil>`},
+		"rolled back to Serf": {[]fault{serf}, time.Minute, `^0s 0 \[\] \[.*runs Serf.*\] <nil>`},
 		"failed member":       {[]fault{failed}, time.Minute, `^15s 0 \[\] \[.*has failed.*\] <nil>`},
 		"host is off":         {[]fault{preStop, killed, failed}, time.Minute, nothing},
 		"killed, then off":    {[]fault{killed, preStop, failed}, time.Minute, nothing},

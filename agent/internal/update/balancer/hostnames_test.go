@@ -22,7 +22,7 @@ func TestDifferentHostNames(t *testing.T) {
 		"both lack a name": {"shop api", "shop www", "", view.StatusAlive,
 			"warn load balancer on lb: it shares shop with web, but lacks www;warn load balancer on web: it shares shop with lb, but lacks api;"},
 		"unrelated":       {"shop api", "www", "", view.StatusAlive, ""},
-		"earlier release": {"shop api", "", "", view.StatusAlive, ""},
+		"no names":        {"shop api", "", "", view.StatusAlive, ""},
 		"two on a member": {"shop api", "shop", "api", view.StatusAlive, ""},
 		"removed":         {"shop api", "shop", "", view.StatusLeft, ""},
 		"too many":        {"shop" + strings.Repeat(" api", maxHostBytes), "shop", "", view.StatusAlive, ""},

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
-	"github.com/gossip/gossip/agent/internal/cluster/peer"
 	"github.com/gossip/gossip/agent/internal/entries/kv"
 	"github.com/gossip/gossip/agent/internal/system/life"
 	"github.com/gossip/gossip/agent/internal/view"
@@ -145,22 +144,12 @@ func TestProblemsOnAnotherMember(t *testing.T) {
 		agentRestarts step = (*watched).restartAgent
 		leaving       step = func(w *watched) { _ = w.lb.Leaving() }
 		forget        step = func(w *watched) { _, _ = w.lb.Forget("lb") }
-		silent        step = func(w *watched) { w.callErr = peer.ErrNoAnswer }
 		rule          step = func(w *watched) { w.rule = true }
-		earlier       step = func(w *watched) {
-			w.request = api.BalancerRequest{Name: "edge", Services: []string{"www"}}
-			w.connect()
-		}
-		announces = func(entries ...string) step {
+		announces          = func(entries ...string) step {
 			return func(w *watched) {
 				w.request = api.BalancerRequest{Name: "edge", Entries: entries, Reports: true}
 				w.connect()
 			}
-		}
-		earlierAgent step = func(w *watched) {
-			w.stop()
-			synctest.Wait()
-			_ = w.lb.write(key("lb", "edge"), announcement{Services: []string{"www"}})
 		}
 	)
 	const (
@@ -206,12 +195,6 @@ func TestProblemsOnAnotherMember(t *testing.T) {
 		"only the agent left":       {[]step{leaving, left, after(30)}, `fault .* has left the cluster.*`},
 		"host left":                 {[]step{down, after(35), killed, leaving, left, after(60)}, ``},
 		"ignores a rule":            {[]step{rule}, `warn load balancer on lb: it ignores the failover rule of www -> on lb, set failover.*`},
-		"earlier lbsync":            {[]step{earlier, rule, after(600)}, ``},
-		"rolled back in a fault":    {[]step{down, after(35), earlier, after(3)}, ``},
-		"earlier lbsync is stopped": {[]step{earlier, killed, after(35)}, absent},
-		"earlier agent":             {[]step{earlierAgent, after(600)}, ``},
-		"earlier agent is silent":   {[]step{earlierAgent, killed, silent}, ``},
-		"earlier agent, no lbsync":  {[]step{earlierAgent, killed}, `warn .* has not been connected.*forget-balancer lb.*`},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -139,7 +139,7 @@ type Store struct {
 
 	// Until it is Complete:
 	Peers, Missing int       // live gossip agents, and members whose entries it has not fetched
-	MetStores      bool      // it has seen a member whose version may have entries
+	MetPeers       bool      // it has seen another gossip agent alive
 	Fetched        time.Time // when it first had the entries of all other members
 }
 
@@ -229,7 +229,7 @@ func (st Store) awaitEntries(now time.Time, s Search, c *view.Confidence) Stage 
 		c.Await(view.WaitFounding, Unfounded)
 	case !c.Synced:
 		// The agent still waits for its members, which come before the entries.
-	case s.Outsider() && st.Conflict == nil && st.Stage == Loading && st.MetStores:
+	case s.Outsider() && st.Conflict == nil && st.Stage == Loading && st.MetPeers:
 		// A seed refuses this new agent. The stores that it has met may be of agents with the same mistake.
 		c.Await(view.WaitAcceptance, Refused)
 	case onlyGossipAgent && seedsMayAnswer && st.Stage == Loading:

@@ -47,7 +47,7 @@ func TestWaits(t *testing.T) {
 		"and a seed may have more":        {search: joining, store: Store{Peers: 2, Fetched: now}, want: "entries"},
 		"the seeds had their time":        {search: joining, store: Store{Peers: 2, Fetched: ago(SeedWait)}, stage: Complete},
 		"the first members run Serf":      {search: joining, store: Store{Fetched: now}, want: "seeds"},
-		"new agents with the same key":    {search: Search{Synced: true, Refused: true}, store: Store{Peers: 1, MetStores: true}, want: "acceptance"},
+		"new agents with the same key":    {search: Search{Synced: true, Refused: true}, store: Store{Peers: 1, MetPeers: true}, want: "acceptance"},
 		"a founder is joined":             {search: synced, store: Store{Stage: Founder, Peers: 1, Missing: 1}, stage: Founder},
 		"by a large store":                {search: synced, store: Store{Stage: Founder, Peers: 1, Missing: 1, Behind: true}, want: "entries", stage: Founder},
 		"a founder joins":                 {search: joining, store: Store{Stage: Founder, Peers: 1, Missing: 1}, want: "entries"},

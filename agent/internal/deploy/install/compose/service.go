@@ -35,7 +35,7 @@ type Service struct {
 	Ends    bool              `json:"ends,omitempty"`    // Docker does not restart it after an exit with 0
 	// UsesRelease means that ${RELEASE} is in its settings, also if its image lacks it.
 	UsesRelease bool `json:"uses_release,omitempty"`
-	// Hash is a simpler Definition for deploys without files. After a downgrade, 0.6.0 compares it.
+	// Hash is a simpler Definition for deploys without files. It shows an edit on the host.
 	Hash       string     `json:"hash"`
 	Definition Definition `json:"definition,omitzero"` // only with files
 

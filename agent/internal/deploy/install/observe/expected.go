@@ -19,11 +19,11 @@ type Expected struct {
 
 	Project  string    `json:"project,omitempty"`  // the name of the Compose project
 	Services []Service `json:"services,omitempty"` // those that the install has replaced or added
-	// Others has the rest of the project, whose differences only warn. 0.6.0 ignores it.
+	// Others has the rest of the project, whose differences only warn.
 	Others []Service `json:"others,omitempty"`
 
 	Unit string `json:"unit,omitempty"` // in place of a project
-	// OtherUnits were named before Unit. Version 0.7.0 ignores them, and observes only the last.
+	// OtherUnits were named before Unit.
 	OtherUnits []string `json:"other_units,omitempty"`
 	// Portless means that the service has no port, so that its unit is a worker.
 	Portless bool `json:"portless,omitempty"`

@@ -52,7 +52,7 @@ type Order struct {
 	AfterUndo bool `json:"after_undo,omitempty"`
 }
 
-// Call is the first message of a client. The installer of 0.5.0 refuses those without a release.
+// Call is the first message of a client.
 type Call struct {
 	Order
 	// Value is a release with files. Order then names no release.
@@ -61,7 +61,7 @@ type Call struct {
 	Watch bool `json:"watch,omitempty"`
 	// Log asks for the end of the log of what the deploy Order.Rollout has installed.
 	Log bool `json:"log,omitempty"`
-	// Download asks only for the images of an order. It has its own field, or 0.5.0 would install them.
+	// Download asks only for the images of an order.
 	Download *Call `json:"download,omitempty"`
 }
 

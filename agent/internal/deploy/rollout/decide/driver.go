@@ -368,15 +368,8 @@ func (s *step) failure() text {
 
 		// Judge only the report, as if the requests were fine: failErrors judges those. An error from
 		// before the last resume does not count as reported.
-		class := classify(r, fine)
-		if class == worse && s.reported(r) && !s.Plan.Kind().Restores() {
+		if classify(r, fine) == worse && s.reported(r) && !s.Plan.Kind().Restores() {
 			return plain(m.Name + " failed: ").then(r.failure())
-		}
-
-		// In a deploy, a member that stays critical has failed. A member with an earlier version of
-		// gossip reports itself as updated instead, so the driver applies the rule.
-		if s.Plan.Kind().Deploys() && r.Phase == api.PhaseUpdated && class == stillCritical {
-			return plain(m.Name + " failed: it stayed critical")
 		}
 
 		mustAnswer := s.out(m) || (r.Phase == api.PhaseUpdated && !s.excused(m))

@@ -24,18 +24,6 @@ func (p *Plan) ErrorLimit() string {
 	return p.Options.MaxErrors
 }
 
-// acceptAllErrors stores the max-errors 100% in a form that versions up to 0.8.0 cannot misread. They
-// would take the option for 0%, and can become the driver by a downgrade, or after their host was
-// down. They know that the requests of an outlier fail no rollout.
-func (p *Plan) acceptAllErrors() {
-	p.AcceptsAllErrors = true
-	p.Options.MaxErrors = ""
-	p.Outliers = nil
-	for _, m := range p.Members {
-		p.Outliers = append(p.Outliers, m.Name)
-	}
-}
-
 // StatedOptions returns the options as the user has given them.
 func (p *Plan) StatedOptions() api.RolloutOptions {
 	o := p.Options

@@ -88,7 +88,6 @@ func errorRows() (main, variants []errorRow) {
 		{"maintenance page", usual(site{page: true}), 2, 3, arrives, 98},
 		{"maintenance page, 100%", usual(site{page: true, accepts: true}), 1, 0, onTime, 100},
 		{"all fail, 100%", usual(site{candidate: 1, accepts: true}), 1, 0, onTime, 100},
-		{"all fail, 100%, old driver", usual(site{candidate: 1, accepts: true, oldDriver: true}), 1, 0, arrives, 100},
 		{"100%, full disk", usual(site{page: true, accepts: true, lastFails: true}), 2, 0, rollsBack, 100},
 
 		// A host sheds requests while another installs.

@@ -166,7 +166,7 @@ func TestReleaseThatHangs(t *testing.T) {
 		"it recovers":            {load{rate: 30, candidate: func(_ *rand.Rand, age int) int { return max(0, 40-age) }}, `promoted, held true`},
 		"the only host":          {load{hosts: 1, rate: 30}, `promoted, held false, untested true .*not tested: .*no stable member`},
 		"all hosts hang":         {load{rate: 30, patience: 5, stable: takes(never)}, `promoted, held false, untested true .*also stay open`},
-		"earlier gossip-lbsync":  {load{rate: 30, silentFrom: 1}, `promoted, held false, untested true`},
+		"no counters of hangs":   {load{rate: 30, silentFrom: 1}, `promoted, held false, untested true`},
 		"the counters end":       {load{rate: 30, silentFrom: 30}, `promoted, held true, untested true`},
 		"restart":                {load{rate: 30, plan: func(p *Plan) { p.Options.Restart = true }}, stopped},
 		"repair":                 {load{rate: 30, plan: func(p *Plan) { p.Options.Repair = true }}, stopped},

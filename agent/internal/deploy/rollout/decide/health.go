@@ -13,7 +13,7 @@ import (
 // a member can count as repaired. shared.go applies it to the requests.
 
 // Start is the state of a service before a deploy or restart. It is zero for other rollouts, and
-// in plans of versions up to 0.7.0. These compare updated members only with the unchanged ones.
+// in plans that versions up to 0.7.0 have stored. These compare updated members only with the unchanged ones.
 type Start struct {
 	Health api.DeployHealth `json:"health"`
 	// Critical has the members that their checks kept out of traffic.
@@ -61,14 +61,14 @@ func NewPlan(k kind.Kind, o api.RolloutOptions, selected []Selected, recent map[
 		return nil, err
 	}
 
-	// A driver with version 0.7.0 reads only Requests and Outliers.
 	p.Start = state
 	p.NoteRequests(recent)
 	if state.healthy() {
 		p.Requests = ofWorking
 	}
 	if o.AcceptsAllErrors() {
-		p.acceptAllErrors()
+		p.AcceptsAllErrors = true
+		p.Options.MaxErrors = "" // the plan has no limit
 	}
 	return p, nil
 }

@@ -39,7 +39,7 @@ func (r Rollout) overrides(hold string) bool {
 }
 
 // AcceptsUnconfirmed reports whether members go on if load balancers do not confirm their drain.
-func (r Rollout) AcceptsUnconfirmed() bool { return !r.Plan.Holds || r.overrides(HoldBalancers) }
+func (r Rollout) AcceptsUnconfirmed() bool { return r.overrides(HoldBalancers) }
 
 // halt pauses a rollout that is not paused yet, for at least one hold.
 func (s *step) halt(reason string, holds ...string) {

@@ -8,7 +8,6 @@ import (
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/gate"
-	"github.com/gossip/gossip/agent/service"
 )
 
 // Host is what a member knows about itself.
@@ -217,10 +216,6 @@ func (m *member) note() {
 	m.Withheld = h.Withheld
 	m.Parts = h.Parts
 	m.Smoke = h.Smoke
-	if h.Before != nil {
-		m.Critical = h.Before.Has(service.Critical)
-		m.Warning = h.Before.Has(service.Warning)
-	}
 }
 
 // stepForward is the step of a member in the middle of its update. It enters the next phase when

@@ -37,7 +37,7 @@ func (r Rollout) NextOrder(action, by string, members []Member) Order {
 	o := r.Order
 	o.Driver = r.Driver()
 
-	// Earlier versions know only pause, resume and abort, so no other action is stored.
+	// An order stores only the actions pause, resume and abort.
 	switch action {
 	case api.RolloutSkipWatch:
 		o.Skips = r.watchEnds()

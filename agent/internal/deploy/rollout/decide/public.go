@@ -17,7 +17,7 @@ const HandlerFailed = "a handler has not succeeded; to see why, use sudo, or a t
 var installer = regexp.MustCompile(`handler "(?:[^"\\]|\\.)* service install [^"]*" (failed: )?`)
 
 // WithoutInstaller removes the command of the handler that 'gossip service init' writes. The user has
-// never seen it. Records keep it, because versions up to 0.4.0 hide the output behind it.
+// never seen it.
 func WithoutInstaller(text string) string {
 	return installer.ReplaceAllStringFunc(text, func(found string) string {
 		if strings.HasSuffix(found, "failed: ") {

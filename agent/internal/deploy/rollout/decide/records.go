@@ -47,7 +47,7 @@ type Plan struct {
 	// Overridden has the guards that -force has overridden at the start.
 	Overridden force.Set `json:"overridden,omitempty"`
 
-	// Holds means that the starter can pause for load balancers. Earlier versions cannot.
+	// Holds is always written. Without it, members of 0.10.0 do not pause for load balancers.
 	Holds bool `json:"holds,omitempty"`
 	// Servers has the selected services, and how many nodes served each at the start, or were only
 	// out of traffic for an update or by an operator.
@@ -228,7 +228,7 @@ type Report struct {
 	Drain bool `json:"drain,omitempty"`
 	// Touched means that the member got the candidate.
 	Touched bool `json:"touched,omitempty"`
-	// Before has the checks before the change. Members with earlier versions have only Critical and
+	// Before has the checks before the change. Reports that 0.3.0 has stored have only Critical and
 	// Warning, which mean that any check had that status.
 	Before   *gate.Baseline `json:"before,omitempty"`
 	Critical bool           `json:"critical,omitempty"`
@@ -256,7 +256,7 @@ type Report struct {
 	Notice string `json:"notice,omitempty"` // the warnings of its drains and installs
 	// Overridden has the guards that -force has overridden on this host.
 	Overridden force.Set `json:"overridden,omitempty"`
-	// MigrationEnded means that the cause of HoldMigration has ended. Versions up to 0.7.0 never say so.
+	// MigrationEnded means that the cause of HoldMigration has ended.
 	MigrationEnded bool `json:"migration_ended,omitempty"`
 	// Waits and WaitsCode are as in api.RolloutMember. They only inform operators.
 	Waits     string `json:"waits,omitempty"`

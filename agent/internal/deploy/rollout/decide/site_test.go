@@ -51,9 +51,7 @@ type site struct {
 	repeats  bool // the command is repeated within 20 s after a rollback
 	replaced bool // a second job aborts the deploy at any moment, and deploys such a release, too
 	takeover bool // the driver loses its memory at any moment
-	oldPlan  bool // the plan is that of version 0.7.0
-	// oldDriver means that the driver has version 0.8.0, and so lacks Plan.AcceptsAllErrors.
-	oldDriver bool
+	oldPlan  bool // the plan is one that version 0.7.0 has stored
 }
 
 // ending is the verdict of a simulated deploy.
@@ -276,9 +274,6 @@ func (w *siteRun) plan(recent map[string]Responses) (Rollout, Cluster) {
 	plan, _ := NewPlan(kind.Deploy, options, selected, recent)
 	if w.undo || w.oldPlan {
 		plan, _ = NewPlan(kind.Undo, options, selected, recent) // has no answer
-	}
-	if w.oldDriver {
-		plan.AcceptsAllErrors = false
 	}
 	plan.ID = "id"
 	plan.Version = 1

@@ -11,8 +11,8 @@ import (
 // while it is still drained.
 
 // HoldSmoke is the Report.Hold of a member whose smoke test fails in an undo. An undo goes on past
-// a plain failure, and its promotion would then install the release there. A hold also stops a
-// driver of version 0.7.0. It is that of failed requests, so one resume accepts both.
+// a plain failure, and its promotion would then install the release there. The hold is that of
+// failed requests, so one resume accepts both.
 const HoldSmoke = holdErrors
 
 // SmokeTests reports whether the hosts run their smoke tests. A repair does not: like a rollback,

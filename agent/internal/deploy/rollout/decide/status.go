@@ -10,7 +10,7 @@ import (
 )
 
 // result returns what users see of a report. Phases such as left and withdrawn are derived here,
-// because a stored report may have only the phases that earlier versions know.
+// and never stored.
 func (r Rollout) result(report Report, m Member, state api.RolloutState) Result {
 	result := report.result(state)
 	promoted := state == api.RolloutPromoted

@@ -13,7 +13,7 @@ import (
 )
 
 // Set has names of guards, sorted and separated by spaces. It is a string, so that records stay
-// comparable, and keep the names that only a later version knows.
+// comparable, and keep the names that only another version knows.
 type Set string
 
 // With returns the set with another guard.
@@ -29,7 +29,7 @@ func (s Set) Union(other Set) Set {
 	return Set(strings.Join(slices.Compact(names), " "))
 }
 
-// Describe returns the guards for clients. A guard of a later version has only its name.
+// Describe returns the guards for clients. A guard of another version has only its name.
 func (s Set) Describe() (list []api.OverriddenGuard) {
 	for name := range strings.FieldsSeq(string(s)) {
 		var known row

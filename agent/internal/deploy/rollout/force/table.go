@@ -13,7 +13,6 @@ const (
 
 	Failover        Guard = "failover"
 	RollbackKey     Guard = "rollback-key"
-	UndoSpace       Guard = "undo-space"
 	UnselectedHosts Guard = "unselected-hosts"
 	UnknownCheck    Guard = "unknown-check"
 
@@ -87,11 +86,6 @@ var table = []row{
 		RollbackKey, traffic,
 		"a host lacks the key of the present release, so it cannot roll back",
 		"add that key to the host",
-	},
-	{
-		UndoSpace, data,
-		"a member with gossip 0.6.0 would delete releases that undos need",
-		"upgrade that member",
 	},
 	{
 		UnselectedHosts, traffic,

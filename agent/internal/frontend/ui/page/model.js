@@ -44,7 +44,7 @@ export const statusOf = m => m.status === 'alive' && m.flapping ? 'flapping' : m
  * @param {{serf?: boolean, version?: string}} m
  * @returns {string}
  */
-export const versionOf = m => m.serf ? 'Serf' : m.version === 'earlier' ? 'earlier version' : m.version ?? '';
+export const versionOf = m => m.serf ? 'Serf' : m.version ?? '';
 
 export const plural = (n, one, many = one + 's') => `${number(n)} ${n === 1 ? one : many}`;
 

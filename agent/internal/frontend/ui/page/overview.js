@@ -81,7 +81,7 @@ function meter(counts, order) {
 }
 
 /** @type {(version: string) => string} */
-const agentVersion = version => ({Serf: 'with Serf', 'earlier version': 'with an earlier version of gossip'})[version] ?? `with gossip ${version}`;
+const agentVersion = version => version === 'Serf' ? 'with Serf' : `with gossip ${version}`;
 
 function summary({status, instances, versions, services, failing, node, doubt, waits}) {
   const total = counts => Object.values(counts).reduce((a, b) => a + b, 0);

@@ -13,7 +13,7 @@ import (
 type downloads struct {
 	takes          time.Duration
 	failures       int  // of the next ones
-	unknown        bool // as in 0.5.0
+	unknown        bool // the download fails for another reason than a missing image
 	begun, stopped int
 }
 

@@ -198,4 +198,4 @@ func TestUndoBelongsToItsRelease(t *testing.T) {
 	})
 }
 
-var manyServices = flag.Int("services", 35, "services of TestUndosOfManyServices; 33 exceed the limit of 0.6.0")
+var manyServices = flag.Int("services", 35, "services of TestUndosOfManyServices")

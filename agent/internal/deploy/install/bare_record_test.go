@@ -36,7 +36,7 @@ func TestRecordOfEarlierRelease(t *testing.T) {
 	})
 }
 
-// TestStateOfEarlierVersions removes what 0.6.0 does not save. So does an install after a downgrade.
+// TestStateOfEarlierVersions removes what 0.6.0 has not saved.
 func TestStateOfEarlierVersions(t *testing.T) {
 	t.Parallel()
 	for _, changes := range []bool{false, true} {

@@ -12,11 +12,11 @@ import (
 	"github.com/gossip/gossip/agent/internal/deploy/install/plan"
 )
 
-// expectedOfEarlier reconstructs which services an install by version 0.5.0 has started, because that
+// expectedOfBareRecord reconstructs which services an install by version 0.5.0 has started, because that
 // version saved only the release. It uses the Compose files, unless they are unreadable or were edited
 // after the install. Then it uses the existing containers, so a missing container is not noticed, and
 // the result is nil if no container belongs to a service of the release.
-func (in Installer) expectedOfEarlier(ctx context.Context, release string) (*observe.Expected, error) {
+func (in Installer) expectedOfBareRecord(ctx context.Context, release string) (*observe.Expected, error) {
 	info, err := os.Stat(in.path(recordFile))
 	if err != nil {
 		return nil, err

@@ -2,8 +2,9 @@ package service
 
 import "strings"
 
-// earlierMaintenanceCode reads the output of an instance in maintenance, as agents up to 0.5.0 write it.
-func earlierMaintenanceCode(output string) MaintenanceCode {
+// maintenanceCodeOf reads the output of an instance in maintenance. Entries that agents up to 0.5.0
+// have stored have no MaintenanceCode.
+func maintenanceCodeOf(output string) MaintenanceCode {
 	rest, waits := strings.CutPrefix(output, "waits for its entry handlers")
 	switch {
 	case !waits:

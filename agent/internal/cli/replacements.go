@@ -1,0 +1,43 @@
+package cli
+
+import (
+	"cmp"
+	"strings"
+
+	"github.com/gossip/gossip/agent/internal/config"
+)
+
+// replacements has what to use in place of commands and options that do not exist. "-*" stands for each option.
+var replacements = map[string]string{
+	// Consul has these.
+	"catalog":         "use 'gossip service ls -all' for services, and 'gossip members' for nodes",
+	"maint":           "use 'gossip service maintenance [ID] on|off'",
+	"validate":        "use 'gossip agent -check -config-dir DIR'",
+	"agent -dev":      "for a local agent that saves nothing, use 'gossip agent -bind 127.0.0.1 -data-dir='",
+	"event -name":     "the name is an argument, as in 'gossip event NAME [PAYLOAD]'",
+	"kv get -recurse": "use 'gossip kv ls PREFIX' for keys, or 'gossip kv export PREFIX' for values",
+
+	// The last release had these.
+	"agent -handler-concurrency": config.RemovedSettings["handler_concurrency"],
+	"dns -*":                     "name a command, as in 'gossip dns serve OPTIONS'",
+	"service deregister":         "use 'gossip service rm'",
+	"sites forget":               "use 'gossip sites rm'",
+}
+
+// flagReplacement returns the hint for the first option in args that has one, or "".
+func flagReplacement(command string, args []string) string {
+	for _, arg := range args {
+		if arg == "--" {
+			break
+		}
+		if !strings.HasPrefix(arg, "-") {
+			continue
+		}
+
+		name, _, _ := strings.Cut(strings.TrimLeft(arg, "-"), "=")
+		if hint := cmp.Or(replacements[command+" -"+name], replacements[command+" -*"]); hint != "" {
+			return hint
+		}
+	}
+	return ""
+}
