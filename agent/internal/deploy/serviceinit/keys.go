@@ -11,6 +11,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/deploy/bundle"
 	"github.com/gossip/gossip/agent/internal/deploy/install"
 	"github.com/gossip/gossip/agent/internal/setup"
+	"github.com/gossip/gossip/agent/internal/system/life"
 )
 
 // keyPlan is the host keys of a service after the command.
@@ -171,7 +172,7 @@ func (s *serviceRun) Confirm(ctx context.Context) {
 		if slices.ContainsFunc(status.Hosts, s.confirmsKeys) {
 			return
 		}
-		if err != nil || !setup.Pause(ctx, 2*setup.AskPause) {
+		if err != nil || life.Sleep(ctx, 2*setup.AskPause) != nil {
 			s.Note("Warning: the agent has not confirmed the keys; see 'gossip deploy " + s.Name + "'.")
 			return
 		}

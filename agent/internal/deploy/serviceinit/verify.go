@@ -11,6 +11,7 @@ import (
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/deploy/install/protocol"
 	"github.com/gossip/gossip/agent/internal/setup"
+	"github.com/gossip/gossip/agent/internal/system/life"
 	svc "github.com/gossip/gossip/agent/service"
 )
 
@@ -71,7 +72,7 @@ func (s *serviceRun) awaitPassing(ctx context.Context) error {
 	noted := time.Now()
 	err := s.service.Probe(ctx)
 	for err != nil {
-		if !setup.Pause(ctx, 4*setup.AskPause) {
+		if life.Sleep(ctx, 4*setup.AskPause) != nil {
 			break
 		}
 		if time.Since(noted) >= notePause {
