@@ -22,7 +22,7 @@ const StoreRemedy = "run 'gossip cluster adopt' on each host with the wrong stor
 
 // Store describes the entries of an agent as a whole.
 type Store struct {
-	ID        string    `json:"id"`     // "" if version 0.2.0 has created the store
+	ID        string    `json:"id"`
 	Member    string    `json:"member"` // an agent that has it
 	Entries   int       `json:"entries"`
 	LastWrite time.Time `json:"last_write,omitzero"` // zero if it is not known

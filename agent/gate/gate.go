@@ -61,8 +61,8 @@ func (s Stage) Renews(i Instance, c Check) bool { return !c.TTL || s == Changed 
 type Baseline struct {
 	Instances []Noted  `json:"instances,omitempty"`
 	Ignore    []string `json:"ignore,omitempty"` // IDs or names of checks
-	// Any, unless empty, excuses this status for every check. It is for members with an earlier
-	// version of gossip, which has not noted single checks.
+	// Any, unless empty, excuses this status for every check. It is for stored reports that
+	// lack the results of single checks.
 	Any service.Status `json:"any,omitempty"`
 }
 

@@ -77,7 +77,7 @@ func parse(data []byte) ([]Token, error) {
 		}
 
 		// The label is the first field of the line: "ci", or "ci?level=..." for a token with a scope
-		// or an expiry. A file that 0.3.0 or earlier has changed can have both, so only
+		// or an expiry. A file that a version without limits has changed can have both, so only
 		// equal labels count as duplicates.
 		if slices.ContainsFunc(tokens, func(o Token) bool { return o.label == t.label }) {
 			return nil, fmt.Errorf("line %d: two tokens have the name %q", n, t.Name)

@@ -13,7 +13,8 @@ import (
 // a member can count as repaired. shared.go applies it to the requests.
 
 // Start is the state of a service before a deploy or restart. It is zero for other rollouts, and
-// in plans that versions up to 0.7.0 have stored. These compare updated members only with the unchanged ones.
+// in plans that versions up to 0.7.0 have stored. These compare updated members only with the
+// unchanged ones.
 type Start struct {
 	Health api.DeployHealth `json:"health"`
 	// Critical has the members that their checks kept out of traffic.
