@@ -15,7 +15,7 @@ type Audit struct{ Log hclog.Logger }
 // Limits of a line.
 const (
 	maxNames      = 10
-	maxNameLength = 256 // bytes
+	maxNameLength = 256 // bytes, with the ellipsis
 )
 
 // Changed logs an operation that a caller was allowed to do. ok says whether it has succeeded, and

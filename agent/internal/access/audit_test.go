@@ -41,11 +41,11 @@ func TestAuditWritesOneLimitedLine(t *testing.T) {
 		},
 		"long names": {
 			func(a Audit) { a.Changed(local, "put", true, longest, longest[1:]+"ü") },
-			fields{"@message": "change", "operation": "put", "name": longest + ", " + longest[1:] + "..."},
+			fields{"@message": "change", "operation": "put", "name": longest + ", " + longest[3:] + "..."},
 		},
 		"a refusal": {
 			func(a Audit) { a.Refused(local, longest+"a", "why") },
-			fields{"@message": "refused", "request": longest + "...", "reason": "why"},
+			fields{"@message": "refused", "request": longest[3:] + "...", "reason": "why"},
 		},
 	} {
 		tt.log(Audit{}) // the zero value must be usable
