@@ -229,6 +229,8 @@ func checkOptions(cmd verb, fs *flag.FlagSet, opt options) error {
 		return cmd.usagef("%s requires %s", cmd.name, cmd.args)
 	case !cmd.standalone && slices.Contains(opt.args, ""): // "resume web $UNSET" would end all drains
 		return cmd.usagef("an argument is empty")
+	case cmd.name == "run" && opt.dryRun:
+		return usagef("run -dry-run is no longer supported; use 'gossip-lbsync diff'")
 	case opt.format != "text" && opt.format != "json":
 		return usagef("-format is %q; want text or json", opt.format)
 	case opt.logFormat != "text" && opt.logFormat != "json":

@@ -132,7 +132,7 @@ func TestDocumentation(t *testing.T) {
 	})
 	// The page describes every key of the configuration.
 	keys := 0
-	for _, file := range []string{"config/config.go", "config/deprecated.go", "config/service.go", "config/target.go", "desired/desired.go"} {
+	for _, file := range []string{"config/config.go", "config/service.go", "config/target.go", "desired/desired.go"} {
 		source, err := os.ReadFile(filepath.Join("..", "..", "internal", file))
 		if err != nil {
 			t.Fatal(err)

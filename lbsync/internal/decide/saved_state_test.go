@@ -113,3 +113,29 @@ func TestHighWeightsAreSavedOnlyForARing(t *testing.T) {
 		}
 	}
 }
+
+// Versions up to 0.10.0 saved the points of a flapping server, and the state "suppressed".
+func TestStateWithSuppressedServer(t *testing.T) {
+	t.Parallel()
+	const saved = `{"format": 1, "instances": [
+	  {"server": {"name": "a", "member": "a", "weight": 100}, "state": "active", "ask": "wants traffic",
+	   "points": 1.5, "points_at": "2026-01-01T00:00:00Z", "doubtful": true},
+	  {"server": {"name": "b", "member": "b", "weight": 100}, "state": "suppressed", "ask": "wants traffic",
+	   "points": 4, "points_at": "2026-01-01T00:00:00Z", "suppressed": "2026-01-01T00:00:00Z"}]}`
+	var kept decide.Kept
+	if err := json.Unmarshal([]byte(saved), &kept); err != nil {
+		t.Fatal(err)
+	}
+
+	d := decide.New(web(lax), map[string]decide.Initial{"web": {Last: kept, Known: true}})
+	if got := levels(d.Known()[0].Service); got != "a" {
+		t.Errorf("before the agent answers, the servers are %q, want a", got)
+	}
+	if got := d.Kept("web").Instances[1].State; got != pool.Pending {
+		t.Errorf("b is %q, want %q", got, pool.Pending)
+	}
+	st, _ := d.Step(start, decide.View{Members: members("a b")}, true)
+	if got := levels(st[0].Service); got != "a b" {
+		t.Errorf("the servers are %q, want a b", got)
+	}
+}

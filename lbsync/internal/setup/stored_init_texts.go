@@ -7,8 +7,8 @@ import (
 	"github.com/gossip/gossip/lbsync/internal/haproxy/conf"
 )
 
-// This file has what init of 0.5.0 and 0.6.0 wrote. A text that still equals it may be extended or
-// removed.
+// This file has the texts that init of 0.5.0 and 0.6.0 wrote, and that users still have in their files.
+// A text that still equals one of them may be extended or removed.
 
 const earlierSiteMark = mark + " You may edit this file."
 
