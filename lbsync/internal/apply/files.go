@@ -289,9 +289,6 @@ func (t *Updater) restore(files [][]byte) error {
 	return errors.Join(errs...)
 }
 
-// errForeign means that another program wrote a file.
-var errForeign = errors.New("was not written by gossip-lbsync")
-
 // mayWrite returns an error if the pass would replace a file that another program wrote, unless
 // adopt is set. Even then, an adapter.Adopter can refuse.
 func (p *pass) mayWrite() error {
@@ -303,7 +300,7 @@ func (p *pass) mayWrite() error {
 		f := p.updater.cfg.Files[i]
 		foreign := len(old) > 0 && !f.Adopt && !managed(old)
 		if foreign && !bytes.Equal(old, p.rendered.Files[i]) {
-			return fmt.Errorf("%s %w; set adopt = true to replace it, or choose another dest", f.Dest, errForeign)
+			return fmt.Errorf("%s was not written by gossip-lbsync; set adopt = true to replace it, or choose another dest", f.Dest)
 		}
 	}
 

@@ -22,7 +22,7 @@ func (s *service) failover(view View, want desired.Result) *Failover {
 	f.Site, _ = want.Site()
 	switch {
 	case view.NoSites:
-		f.Warning = "the agent runs Serf or a version without sites, so only local servers are used; upgrade it"
+		f.Warning = "the agent runs Serf, so only local servers are used; replace it with a gossip agent"
 	case f.Remote == 0 && !view.Unnamed: // init sets failover also in a cluster without sites
 		f.Warning = "no other site can take over: " + s.cfg.Spec.Published + " has no failover rule, or no site of the rule " +
 			"has a usable instance; see `gossip failover list` and `gossip sites`"

@@ -137,7 +137,7 @@ func TestFailoverStatus(t *testing.T) {
 		{"a u.us/9", false, "{ 1 }", "u@us", "it is a backup, and a better priority serves; the local site has the traffic"},
 		{"a/5 u.us v.us", false, "{us 2 }", "a", "site us has the traffic"},
 		{"a u.us=left", false, "web has no failover rule", "u.us", "the failover rule does not use its site now"},
-		{"a", true, "a version without sites", "a", "offers the service"},
+		{"a", true, "the agent runs Serf", "a", "offers the service"},
 	} {
 		d := decide.New(withFailover(lax, true), nil)
 		view := decide.View{Members: merged(tt.members), NoSites: tt.noSites, Facts: map[string]decide.Facts{"web": health("a+ u.us+")}}

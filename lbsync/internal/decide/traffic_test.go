@@ -56,7 +56,7 @@ func TestRingKeepsWeights(t *testing.T) {
 		"it leaves":             func(m *api.Member) { m.Status = api.StatusLeft },
 		"it flaps":              func(m *api.Member) { m.Damped = true },
 		"it drains":             func(m *api.Member) { m.Registered[0].Drain = true },
-		"its agent is upgraded": func(m *api.Member) { m.Registered[0].Weights = &service.Weights{Passing: 9000} },
+		"it gets exact weights": func(m *api.Member) { m.Registered[0].Weights = &service.Weights{Passing: 9000} },
 	} {
 		cfg, list := web(graceful), members("a b c")
 		cfg[0].Spec.Ring = true

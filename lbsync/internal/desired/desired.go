@@ -163,7 +163,6 @@ type Result struct {
 	Members  map[string]instance.Ask
 	Alive    int      // members, without external nodes
 	Rejected []Reason // selected instances with invalid data, sorted
-	Damped   int      // servers without traffic because they flap
 	// Unfit has the instances that are critical or in maintenance, by the name of their server. It
 	// includes rejected ones, and those of members that are down.
 	Unfit map[string]instance.Ask

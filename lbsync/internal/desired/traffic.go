@@ -34,7 +34,6 @@ func (r *Result) selectTraffic(spec Spec) {
 			// package decide then holds the server, and an operator can allow its removal.
 			s.Ask = instance.Failed
 		case d.State == service.StateFlapping:
-			r.Damped++
 			s.Ask = instance.Flaps
 			if spec.Ring {
 				s.Ask = instance.Failed // in twemproxy, it then keeps its keys for failed_grace
@@ -130,7 +129,7 @@ func (s Server) share(spec Spec) uint32 {
 	switch {
 	case spec.HighWeights == WeightsCap:
 		return min(i.Share(), pool.MaxWeight)
-	case spec.HighWeights == "" && spec.Ring: // agents of earlier versions publish only Weight; keys must not move
+	case spec.HighWeights == "" && spec.Ring: // existing rings were built from Weight, and their keys must not move
 		return uint32(i.Weight)
 	default:
 		return i.Share()

@@ -22,8 +22,8 @@ func TestFlappingServerGetsNoTraffic(t *testing.T) {
 		spec := webSpec
 		spec.Ring = ring
 		res := desired.Evaluate(spec, members)
-		if s, _ := res.Server("b"); s.Ask != want || s.Selected() || s.Held() || res.Damped != 1 {
-			t.Errorf("ring %t: got %q, %q and %d damped, want %q", ring, s.Ask, conditions(s), res.Damped, want)
+		if s, _ := res.Server("b"); s.Ask != want || s.Selected() || s.Held() {
+			t.Errorf("ring %t: got %q and %q, want %q", ring, s.Ask, conditions(s), want)
 		}
 	}
 }

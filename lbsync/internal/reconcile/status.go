@@ -19,12 +19,11 @@ import (
 
 // Status is the complete status of gossip-lbsync.
 type Status struct {
-	Agent     AgentStatus         `json:"agent"`
-	Services  []ServiceStatus     `json:"services"`
-	Targets   []TargetStatus      `json:"targets"`
-	Overrides decide.OverrideList `json:"overrides"`
-	// Problems is nil in the status of earlier versions.
-	Problems []api.BalancerProblem `json:"problems"`
+	Agent     AgentStatus           `json:"agent"`
+	Services  []ServiceStatus       `json:"services"`
+	Targets   []TargetStatus        `json:"targets"`
+	Overrides decide.OverrideList   `json:"overrides"`
+	Problems  []api.BalancerProblem `json:"problems"`
 }
 
 // AgentStatus is the status of the connection to the agent.

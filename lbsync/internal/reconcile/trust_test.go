@@ -49,7 +49,7 @@ func TestStatusWhileIsolated(t *testing.T) {
 	})
 }
 
-// TestWhatTheAgentThinks: while the agent appears isolated, failed servers are held. Members that
+// TestWhatTheAgentThinks: until the agent has joined, failed servers are held. Members that
 // it suppresses count as failed. This also applies to diff, whose connection is always new.
 func TestWhatTheAgentThinks(t *testing.T) {
 	t.Parallel()
@@ -72,7 +72,7 @@ func TestWhatTheAgentThinks(t *testing.T) {
 	at := func(name, status string) api.Member { return member(name, "10.0.0."+name+":80", status) }
 	flapping := at("2", "alive")
 	flapping.Damped = true
-	sure, cut := &api.Confidence{Synced: true}, &api.Confidence{Synced: true, Isolated: true, Evidence: "silence"}
+	sure, joining := &api.Confidence{Synced: true, Measured: true}, &api.Confidence{Measured: true}
 	measured, held := &api.Confidence{Synced: true, Isolated: true, Measured: true}, at("3", "failed")
 	held.Held = true
 	for _, s := range []struct {
@@ -82,9 +82,9 @@ func TestWhatTheAgentThinks(t *testing.T) {
 		want, held string
 	}{
 		{"all well", sure, []api.Member{at("1", "alive"), at("2", "alive"), at("3", "alive")}, "1 2 3", ""},
-		{"cut off", cut, []api.Member{at("1", "alive"), at("2", "alive"), at("3", "failed")}, "1 2 3", "3"},
+		{"not joined", joining, []api.Member{at("1", "alive"), at("2", "alive"), at("3", "failed")}, "1 2 3", "3"},
 		{"not any more", sure, []api.Member{at("1", "alive"), at("2", "alive"), at("3", "failed")}, "1 2", ""},
-		{"an agent that measures holds nothing", measured, []api.Member{at("1", "alive"), at("2", "alive"), at("3", "failed")}, "1 2", ""},
+		{"an isolated agent holds nothing", measured, []api.Member{at("1", "alive"), at("2", "alive"), at("3", "failed")}, "1 2", ""},
 		{"it holds one", measured, []api.Member{at("1", "alive"), at("2", "alive"), held}, "1 2 3", "3"},
 		{"flapping", sure, []api.Member{at("1", "alive"), flapping, at("3", "alive")}, "1 3", ""},
 		{"most failed", nil, []api.Member{at("1", "alive"), at("2", "failed"), at("3", "failed"), at("4", "failed")}, "1 3", "3"},

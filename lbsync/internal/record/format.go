@@ -10,7 +10,7 @@ import (
 const version = 1
 
 // encode returns a record as JSON. A struct gets the field "format". Lists and maps get no marker,
-// which also means format 1, because earlier versions would read it as an element.
+// which also means format 1, because a reader would take it for an element.
 func encode(v any) ([]byte, error) {
 	data, err := json.MarshalIndent(v, "", "  ")
 	if err != nil {

@@ -34,7 +34,7 @@ func TestNewerFormat(t *testing.T) {
 	}
 }
 
-// Earlier releases ignore unknown fields of structs, but not further elements of lists and maps.
+// Readers ignore unknown fields of structs, but not further elements of lists and maps.
 func TestFormatMarker(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()

@@ -14,8 +14,7 @@ import (
 const (
 	// frontMark precedes a frontend or site. Later runs find it by this line.
 	frontMark = mark + " Later runs keep your edits."
-	// passingMark replaces frontMark where the forwarding headers of all clients pass. With frontMark,
-	// 0.6.0 would take that for an edit, and add names without protecting them.
+	// passingMark replaces frontMark where the forwarding headers of all clients pass.
 	passingMark = mark + " Forwarding headers pass. Later runs keep your edits."
 	// grpcMark replaces frontMark for gRPC. The lines of such a frontend could also be edits of one
 	// for HTTP.

@@ -22,8 +22,9 @@ const (
 // Lookup returns the addresses of a host, as net.Resolver.LookupNetIP does.
 type Lookup func(ctx context.Context, network, host string) ([]netip.Addr, error)
 
-// Hosts resolves the host names of instances that come without addresses, as from earlier versions
-// of the agent. Complete does not wait for lookups.
+// Hosts resolves the host names of instances that come without addresses. No agent resolves the name
+// of an external service, or the WAN address of an instance in another site. Complete does not wait
+// for lookups.
 type Hosts struct {
 	services []string
 	lookup   Lookup

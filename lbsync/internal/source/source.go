@@ -27,8 +27,8 @@ func clientConfig(cfg config.Source) client.Config {
 // The view is not trusted:
 //   - without a connection to the agent;
 //   - for settle after connecting, because the agent may have just started;
-//   - if the agent reports that it has not joined, or that it is isolated;
-//   - with a Serf agent, which reports neither, if most members failed at the same time.
+//   - if the agent reports that it has not joined;
+//   - with a Serf agent, which reports nothing, if most members failed at the same time.
 func Trust(view client.View, failures Failures, settle time.Duration, now time.Time) (why string, until time.Time) {
 	if !view.Connected {
 		if view.Err != nil {
@@ -41,11 +41,9 @@ func Trust(view client.View, failures Failures, settle time.Duration, now time.T
 	}
 
 	if c := view.Confidence; c != nil {
-		// A gossip agent reports on its own view. While it is isolated, it holds failed members,
-		// that is, keeps them in use. If it has joined (Synced), trust it even in isolation in two
-		// cases: it probes the instances to decide which to hold (Measured), or it has stopped
-		// holding any.
-		if c.Synced && (c.Measured || failures.holdEnded(view)) {
+		// A gossip agent that has joined is trusted even while it is isolated: it probes the
+		// instances of failed members, and holds those that may still work.
+		if c.Synced {
 			return "", time.Time{}
 		}
 		return c.Distrust(), time.Time{}
@@ -70,7 +68,7 @@ func Isolation(view client.View) string {
 	return ""
 }
 
-// NoSites reports whether the view is from an agent that does not know sites.
+// NoSites reports whether the view is from a Serf agent, which does not know sites.
 func NoSites(view client.View) bool { return view.Node != "" && view.Datacenter == "" }
 
 // Unnamed reports whether the site of the agent has the default name.
@@ -88,8 +86,6 @@ type Failure struct {
 	Since time.Time `json:"since,omitzero"` // zero if it failed before the first view
 	// Together means that it failed with so many others that the agent may be isolated.
 	Together bool `json:"together,omitempty"`
-	// Held means that the agent has held it during its present isolation.
-	Held bool `json:"held,omitempty"`
 }
 
 // Update returns the failed members of the local site in a newer view. It marks them as Together if
@@ -101,7 +97,6 @@ func (f Failures) Update(view client.View, now time.Time) Failures {
 	}
 
 	firstView := f == nil
-	reportsIsolation := view.Confidence != nil && view.Confidence.Isolated
 	next := Failures{}
 	for _, m := range view.Members {
 		if m.Status != "failed" || m.Site != "" {
@@ -116,9 +111,6 @@ func (f Failures) Update(view client.View, now time.Time) Failures {
 		case !firstView: // it has failed since the last view
 			failure.Since = now
 		}
-		// Remember until the isolation ends that the agent has kept this member in use; see
-		// holdEnded.
-		failure.Held = (failure.Held || m.Held) && reportsIsolation
 		next[m.Name] = failure
 	}
 
@@ -143,18 +135,6 @@ func (f Failures) markTogether(aliveMembers int, now time.Time) {
 		failure.Together = isolated && simultaneous(failure)
 		f[name] = failure
 	}
-}
-
-// holdEnded reports whether the agent has held members, and holds none any more. Earlier versions of
-// the agent do not report their holds.
-func (f Failures) holdEnded(view client.View) (ended bool) {
-	for _, m := range view.Members {
-		if m.Held && m.Site == "" {
-			return false
-		}
-		ended = ended || f[m.Name].Held
-	}
-	return ended
 }
 
 func (f Failures) together() (n int) {

@@ -34,7 +34,7 @@ func TestTrust(t *testing.T) {
 		{"settled", client.View{Connected: true, Since: now.Add(-10 * time.Second)}, "", 0},
 		{"the agent is sure", client.View{Connected: true, Confidence: &api.Confidence{Synced: true, VisibleShare: 0.3}}, "", 0},
 		{"the agent appears isolated", client.View{Connected: true, Members: members("alive alive alive"),
-			Confidence: &api.Confidence{Synced: true, Isolated: true, Evidence: "silence"}}, "the agent appears isolated: silence", 0},
+			Confidence: &api.Confidence{Synced: true, Isolated: true, Evidence: "silence"}}, "", 0},
 		{"most failed, but the agent is not isolated", client.View{Connected: true, Members: members("alive alive alive failed failed failed failed failed"),
 			Confidence: &api.Confidence{Synced: true}}, "", 0},
 		{"the agent has not joined", client.View{Connected: true, Confidence: &api.Confidence{}}, "not joined", 0},
@@ -97,25 +97,6 @@ func TestFailures(t *testing.T) {
 			if why, _ := source.Trust(view, failures, 0, now); (why == "") != s.trusted {
 				t.Errorf("%s: step %d: distrust %q", name, i, why)
 			}
-		}
-	}
-}
-
-func TestHoldEndsWithThatOfTheAgent(t *testing.T) {
-	t.Parallel()
-	var failures source.Failures
-	for i, s := range []struct{ isolated, held, trusted bool }{
-		{true, false, false}, // an agent that reports no holds
-		{true, true, false},
-		{true, false, true},
-		{false, false, true},
-		{true, false, false}, // the next isolation
-	} {
-		view := client.View{Connected: true, Confidence: &api.Confidence{Synced: true, Isolated: s.isolated},
-			Members: []api.Member{{Name: "a", Status: "alive"}, {Name: "b", Status: "failed", Held: s.held}}}
-		failures = failures.Update(view, time.Now())
-		if why, _ := source.Trust(view, failures, 0, time.Now()); (why == "") != s.trusted {
-			t.Errorf("step %d: distrust %q", i, why)
 		}
 	}
 }

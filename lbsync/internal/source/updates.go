@@ -68,8 +68,7 @@ func answerUntilDisconnected(
 		return err
 	}
 
-	log.Info("the agent runs Serf or an earlier version, " +
-		"so updates of services do not wait for this load balancer")
+	log.Info("the agent runs Serf, so updates of services do not wait for this load balancer")
 	_ = c.Close() // before the long wait
 	awaitRestart(ctx, cfg)
 	return err
