@@ -27,15 +27,10 @@ type Pair struct {
 	checked time.Time
 }
 
-// Load reads the PEM files. The certificate file also holds the intermediate certificates. If the
-// files become invalid, report is called once for each error, and the last valid certificate stays
-// in use.
-func Load(certFile, keyFile string, report func(error)) (*Pair, error) {
-	return LoadWith(os.ReadFile, certFile, keyFile, report)
-}
-
-// LoadWith is Load with another function than os.ReadFile.
-func LoadWith(read func(path string) ([]byte, error), certFile, keyFile string, report func(error)) (*Pair, error) {
+// Load reads the PEM files with the function read. The certificate file also holds the intermediate
+// certificates. If the files become invalid, report is called once for each error, and the last valid
+// certificate stays in use.
+func Load(read func(path string) ([]byte, error), certFile, keyFile string, report func(error)) (*Pair, error) {
 	p := &Pair{read: read, report: report}
 	commit, err := p.Prepare(certFile, keyFile)
 	if err != nil {

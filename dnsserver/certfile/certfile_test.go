@@ -10,7 +10,7 @@ import (
 func TestOnlyTheReaderNamesAMissingFile(t *testing.T) {
 	t.Parallel()
 	read := func(string) ([]byte, error) { return nil, fs.ErrNotExist }
-	_, err := LoadWith(read, "cert.pem", "the key itself", func(error) {})
+	_, err := Load(read, "cert.pem", "the key itself", func(error) {})
 	if !errors.Is(err, fs.ErrNotExist) || strings.Contains(err.Error(), "itself") {
 		t.Errorf("got %v", err)
 	}

@@ -51,7 +51,7 @@ func TestKeyFiles(t *testing.T) {
 				t.Error("a key was written over another")
 			}
 			for _, path := range []string{base, base + ".key", base + ".private"} {
-				got, err := Load(path)
+				got, err := Load(os.ReadFile, path)
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -60,7 +60,7 @@ func TestKeyFiles(t *testing.T) {
 				}
 				newSigner(t, got)
 			}
-			public, err := LoadPublic(base)
+			public, err := LoadPublic(os.ReadFile, base)
 			if err != nil || public.Anchor() != k.Anchor() {
 				t.Errorf("%v, %v", public, err)
 			}
@@ -115,7 +115,7 @@ func TestLoadRefuses(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			_, err := Load(base)
+			_, err := Load(os.ReadFile, base)
 			switch {
 			case tt.want == "" && err == nil:
 			case tt.name == "world" && runtime.GOOS == "windows":
@@ -126,7 +126,7 @@ func TestLoadRefuses(t *testing.T) {
 			}
 		})
 	}
-	if _, err := Load(filepath.Join(t.TempDir(), "none")); err == nil {
+	if _, err := Load(os.ReadFile, filepath.Join(t.TempDir(), "none")); err == nil {
 		t.Error("a file that is not there")
 	}
 }

@@ -4,7 +4,6 @@ import (
 	"crypto"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -143,16 +142,9 @@ func create(path, text string, mode os.FileMode) error {
 	return nil
 }
 
-// maxKeyFile is larger than any key file, in bytes.
-const maxKeyFile = 64 << 10
-
-// Load reads a key pair. path is one of the files, or both without extension. It refuses a private
-// key that other users can read.
-func Load(path string) (*Key, error) { return LoadWith(readKeyFile, path) }
-
-// LoadWith is Load with a function that reads the files. It reads the public key, checks the mode
-// of the private key's file, and verifies that both keys form a pair.
-func LoadWith(read func(path string) ([]byte, error), path string) (*Key, error) {
+// Load reads a key pair with the function read, and verifies that both keys form a pair. path is one
+// of the files, or both without extension. It refuses a private key that other users can read.
+func Load(read func(path string) ([]byte, error), path string) (*Key, error) {
 	k, base, err := loadPublic(read, path)
 	if err != nil {
 		return nil, err
@@ -195,11 +187,8 @@ func LoadWith(read func(path string) ([]byte, error), path string) (*Key, error)
 	return k, nil
 }
 
-// LoadPublic reads only the public key. path is as for Load.
-func LoadPublic(path string) (*Key, error) { return LoadPublicWith(readKeyFile, path) }
-
-// LoadPublicWith is LoadPublic with a function that reads the file.
-func LoadPublicWith(read func(path string) ([]byte, error), path string) (*Key, error) {
+// LoadPublic reads only the public key. The arguments are those of Load.
+func LoadPublic(read func(path string) ([]byte, error), path string) (*Key, error) {
 	k, _, err := loadPublic(read, path)
 	return k, err
 }
@@ -215,15 +204,6 @@ func loadPublic(read func(string) ([]byte, error), path string) (k *Key, base st
 		return nil, "", fmt.Errorf("key file %s: %w", base+publicExt, err)
 	}
 	return k, base, nil
-}
-
-func readKeyFile(path string) ([]byte, error) {
-	f, err := os.Open(path)
-	if err != nil {
-		return nil, err
-	}
-	defer func() { _ = f.Close() }()
-	return io.ReadAll(io.LimitReader(f, maxKeyFile))
 }
 
 // parsePublic reads the DNSKEY record of a file.

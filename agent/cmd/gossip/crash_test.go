@@ -217,7 +217,7 @@ func TestCrashOfDNSKeygen(t *testing.T) {
 		if len(keys) != 1 {
 			t.Fatalf("the keys are %q", keys)
 		}
-		if _, err := dnssec.Load(keys[0]); err != nil {
+		if _, err := dnssec.Load(os.ReadFile, keys[0]); err != nil {
 			t.Error(err)
 		}
 	})

@@ -80,7 +80,7 @@ The zone 'gossip.' has no parent zone. To make resolvers trust its key, use 'gos
 
 				list := []map[string]any{}
 				for _, file := range args {
-					key, err := dnssec.LoadPublicWith(textfile.ReadFile, file)
+					key, err := dnssec.LoadPublic(textfile.ReadFile, file)
 					if err != nil {
 						return err
 					}

@@ -68,7 +68,7 @@ HTTP. Append it to haproxy.cfg, once for each service, each with its own port:
 				}
 
 				for _, file := range keys {
-					key, err := dnssec.LoadPublicWith(textfile.ReadFile, file)
+					key, err := dnssec.LoadPublic(textfile.ReadFile, file)
 					if err != nil {
 						return err
 					}

@@ -25,7 +25,7 @@ func newSigner(files []string, z *zone.Zone) (*dnssec.Signer, error) {
 
 	var keys []*dnssec.Key
 	for _, file := range files {
-		k, err := dnssec.LoadWith(textfile.ReadFile, file)
+		k, err := dnssec.Load(textfile.ReadFile, file)
 		if err != nil {
 			return nil, err
 		}

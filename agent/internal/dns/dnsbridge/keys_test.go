@@ -78,7 +78,7 @@ func TestPrepare(t *testing.T) {
 		return strings.TrimSpace(text)
 	}
 	tag := func(file string) string {
-		k, err := dnssec.LoadPublic(file)
+		k, err := dnssec.LoadPublic(os.ReadFile, file)
 		if err != nil {
 			t.Fatal(err)
 		}

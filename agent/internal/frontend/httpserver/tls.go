@@ -15,7 +15,7 @@ import (
 // that an authority in this file has signed. All are PEM files that are read again when they
 // change. report receives their later errors.
 func LoadTLS(cert, key, clientCA string, report func(error)) (*tls.Config, error) {
-	pair, err := certfile.LoadWith(textfile.ReadFile, cert, key, report)
+	pair, err := certfile.Load(textfile.ReadFile, cert, key, report)
 	if err != nil {
 		return nil, err
 	}
