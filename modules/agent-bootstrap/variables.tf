@@ -132,7 +132,7 @@ variable "keep_handlers" {
 }
 
 variable "start_limit" {
-  description = "Whether systemd gives up after five failed starts. It keeps the user data of release 0.4.0."
+  description = "Whether systemd gives up after five failed starts. A change alters the user data, which can replace machines."
   type        = bool
   default     = false
 }

@@ -52,10 +52,9 @@ type View struct {
 	Lone bool
 	// SinceContact is the time since the agent heard from another member, or 0 if unknown.
 	SinceContact time.Duration
-	// Datacenter is the site of the agent. It is empty if the agent does not know sites.
+	// Datacenter is the site of the agent. It is empty for Serf agents.
 	Datacenter string
-	// Scope describes the services that the token may read. It is empty if the token may read all,
-	// and with earlier versions of the agent.
+	// Scope describes the services that the token may read. It is empty if the token may read all.
 	Scope string
 	// SiteProblem is the reason why the instances of another site may be old or missing, or "".
 	SiteProblem string

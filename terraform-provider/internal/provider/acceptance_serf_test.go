@@ -274,11 +274,11 @@ data "gossip_coordinates" "c" {}
 		},
 		resource.TestStep{
 			Config:      config("web", "2") + "resource \"gossip_event\" \"waits\" {\n  name = \"deploy\"\n  wait = {}\n}\n",
-			ExpectError: saying("Serf agents and older gossip agents do not support this"),
+			ExpectError: saying("Serf agents do not support this"),
 		},
 		resource.TestStep{
 			Config:      config("web", "2") + "data \"gossip_entries\" \"all\" {}\n",
-			ExpectError: saying("Serf agents and older gossip agents do not support this"),
+			ExpectError: saying("Serf agents do not support this"),
 		},
 		resource.TestStep{ // so that destroying may remove the key
 			Config: strings.Replace(config("web", "2"), "gossip_key.k.key_id", `"`+fingerprint(t, oldKey)+`"`, 1),

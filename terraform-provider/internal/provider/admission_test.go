@@ -206,7 +206,7 @@ func TestNoWarningAfterAWaitForMembers(t *testing.T) {
 	serve(t, a).readFails("gossip_members", `"wait": {"min": 2, "timeout": "50ms"}`, "depends_on")
 }
 
-// Serf and version 0.9.0 do not say whether they are alone.
+// Serf agents do not report whether they are alone.
 func TestWarningWithoutTheKeyOfStats(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
@@ -292,7 +292,7 @@ func TestNoWaitAfterTheFirstChange(t *testing.T) {
 	a := newFakeAgent(t, "n1", "")
 	a.AfterCalls(api.CommandEvent, 1, func() {
 		a.SetStat("view", "synced", "false")
-		a.SetStat("view", "evidence", "it is still fetching")
+		a.SetStat(api.StatsWaits, "entries", "it is still fetching")
 		a.Fail(api.CommandEvent, "any text")
 	})
 	newCore(t, "gossip_event", a.Addr()).applyFails(`"name": "deploy"`, "depends_on")

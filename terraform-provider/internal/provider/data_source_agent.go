@@ -51,8 +51,7 @@ func newAgentDataSource() datasource.DataSource {
 	attributes["version"] = computedString("Version of the gossip agent. Empty for Serf agents.")
 	attributes["cluster"] = computedString("Name of the cluster, as set by `cluster` of the agent. " +
 		"Empty without a name and for Serf agents.")
-	attributes["datacenter"] = computedString("Site of the agent, as set by its `datacenter`. Empty if the " +
-		"agent does not know sites.")
+	attributes["datacenter"] = computedString("Site of the agent, as set by its `datacenter`. Empty for Serf agents.")
 	attributes["features"] = schema.SetAttribute{
 		ElementType: types.StringType,
 		Computed:    true,
@@ -93,16 +92,6 @@ func (m *agentModel) fetch(ctx context.Context, sh *shared, diags *diag.Diagnost
 
 	warnOfScope(diags, view)
 	m.setResults(stats, view, self)
-
-	// The feature "rollouts" requires a request of its own.
-	if len(m.Features) == 0 {
-		return // a Serf agent
-	}
-	if ok, err := sh.agent.HasRollouts(ctx); err != nil {
-		addError(diags, "The agent could not be read", err)
-	} else if ok {
-		m.Features = append(m.Features, "rollouts")
-	}
 }
 
 // setResults sets the computed attributes.
@@ -123,13 +112,10 @@ func (m *agentModel) setResults(stats api.Stats, view membership.View, self memb
 	m.Cluster = types.StringValue(stats["gossip"]["cluster"])
 
 	m.Features = []string{}
-	if _, isGossip := stats["gossip"]; isGossip { // all gossip agents have these
-		m.Features = []string{"confidence", "entries", "primary_keys", "receipts"}
+	if _, isGossip := stats["gossip"]; isGossip {
+		m.Features = []string{"confidence", "entries", "primary_keys", "receipts", "rollouts", "sites"}
 	}
 	m.Datacenter = types.StringValue(view.Datacenter)
-	if view.Datacenter != "" {
-		m.Features = append(m.Features, "sites")
-	}
 
 	m.Counts = view.Counts()
 	m.Stats = map[string]string{}

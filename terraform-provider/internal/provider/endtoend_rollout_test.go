@@ -265,12 +265,12 @@ resource "gossip_entry" "e10_dynamic" {
 	}
 }
 
-func TestEntryRolloutWithEarlierAgent(t *testing.T) {
+func TestEntryRolloutWithSerfAgent(t *testing.T) {
 	t.Parallel()
-	r := release{workspace: newWorkspace(t), t: t, addr: newFakeAgent(t, "earlier", "").Addr()}
+	r := release{workspace: newWorkspace(t), t: t, addr: newFakeAgent(t, "serf", "").Addr()}
 	r.UseDevOverrides(t)
 	r.configure("e", "v1", "")
-	r.expect(applyNow, "Error: The rollout could not be started", "older gossip agents do not support this")
+	r.expect(applyNow, "Error: The rollout could not be started", "Serf agents do not support this")
 }
 
 func TestEntryRolloutNamesUnverifiedMembers(t *testing.T) {

@@ -205,7 +205,7 @@ func (g *serviceGate) recordBaselines(ctx context.Context) error {
 		answer := answers[member.Name]
 		switch {
 		case answer.Unsupported:
-			// Serf or an earlier version: only the status in the member list is known.
+			// With Serf, only the status in the member list is known.
 			g.own.Members[member.Name] = &watchedMember{
 				Baseline:   gate.Note(statusChecks(member, g.own.Service), ignore),
 				StatusOnly: true,
@@ -384,7 +384,7 @@ func (g *serviceGate) finish(ctx context.Context, approved []string, diags *diag
 	warn("Members did not get the result of the gate",
 		"the next gate may compare the checks of these members with another baseline: %s", silent)
 	statusOnly := g.own.names(func(m *watchedMember) bool { return m.StatusOnly })
-	warn("The gate cannot see single checks", "these members, or the agent of the provider, run Serf or an earlier version: %s. "+
+	warn("The gate cannot see single checks", "these members, or the agent of the provider, run Serf: %s. "+
 		"The gate knows only the last status of their instances, so set `healthy_for` above the interval of the checks. "+
 		"In `ignore_checks`, only \""+statusCheck+"\" applies to them", statusOnly)
 	warn("Members of earlier waves were not watched",

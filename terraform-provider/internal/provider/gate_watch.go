@@ -42,7 +42,7 @@ type wave struct {
 // than in Baseline, and stay so during the watch (healthy_for).
 type watchedMember struct {
 	Baseline *gate.Baseline `json:"baseline"`
-	// StatusOnly means that the member or the agent runs Serf or an earlier version.
+	// StatusOnly means that the member or the agent runs Serf.
 	StatusOnly bool `json:"status_only,omitempty"`
 
 	phase   phase

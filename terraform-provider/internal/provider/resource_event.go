@@ -145,7 +145,7 @@ func (r *eventResource) ModifyPlan(ctx context.Context, req resource.ModifyPlanR
 		resp.Diagnostics.Append(config.OnDestroy.As(ctx, &last, objectOptions)...)
 		var problems diag.Diagnostics
 		r.checkEvent(eventArguments{Name: last.Name, Payload: last.Payload}, &problems)
-		// Only warn: earlier versions accept such an event, and agents may have a higher limit.
+		// Only warn: agents may have a higher limit, and an error would also block the destroy.
 		for _, p := range problems {
 			resp.Diagnostics.AddAttributeWarning(path.Root("on_destroy"), "The event of on_destroy is too large", p.Detail())
 		}

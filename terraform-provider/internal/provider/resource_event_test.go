@@ -226,7 +226,7 @@ func TestEventReceipts(t *testing.T) {
 	wantEvents(t, agent, "deploy:", "deploy:")
 }
 
-const unsupported = "Serf agents and older gossip agents do not support this"
+const unsupported = "Serf agents do not support this"
 
 // A replacement fires on_destroy before the new event, but not for an event that has failed.
 func TestOnDestroyOfAReplacedEvent(t *testing.T) {

@@ -191,18 +191,14 @@ func TestSitesBeforeTheJoin(t *testing.T) {
 	}
 }
 
-func TestSitesWithEarlierAgents(t *testing.T) {
+func TestSitesWithSerfAgent(t *testing.T) {
 	t.Parallel()
-	serf, earlier := newFakeAgent(t, "n1", ""), newFakeAgent(t, "n1", "")
-	earlier.BecomeOurs()
-	for _, a := range []*fakeAgent{serf, earlier} {
-		s := serve(t, a)
-		for _, argument := range []string{`"datacenter": "dc1"`, `"failover": true`} {
-			s.expectWeb(argument+acceptAll+`, "wait": {}`, "error: The service could not be read: Could not", "a version of gossip without sites")
-		}
-		if self := s.read("gossip_agent", ""); !self["datacenter"].Equal(text("")) || strings.Contains(self["features"].String(), `"sites"`) {
-			t.Errorf("agent = %v", self)
-		}
+	s := serve(t, newFakeAgent(t, "n1", ""))
+	for _, argument := range []string{`"datacenter": "dc1"`, `"failover": true`} {
+		s.expectWeb(argument+acceptAll+`, "wait": {}`, "error: The service could not be read: Could not", "Serf, which has no sites")
+	}
+	if self := s.read("gossip_agent", ""); !self["datacenter"].Equal(text("")) || strings.Contains(self["features"].String(), `"sites"`) {
+		t.Errorf("agent = %v", self)
 	}
 }
 

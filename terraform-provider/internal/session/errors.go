@@ -145,8 +145,8 @@ func (e *Error) Hint() string {
 		return "Start the agents with a key: set `encrypt` or `keyring_file` in their " +
 			"configuration."
 	case errors.Is(e.Err, ErrUnsupported):
-		return "Serf agents and older gossip agents do not support this. Set `address` to a " +
-			"newer gossip agent, or remove the argument that requires it. The attribute " +
+		return "Serf agents do not support this. Set `address` to a " +
+			"gossip agent, or remove the argument that requires it. The attribute " +
 			"`features` of the data source gossip_agent lists what an agent supports."
 	case errors.Is(e.Err, ErrUnknownAddress):
 		return "The address of the agent depends on a resource that does not exist yet. Create " +

@@ -12,7 +12,7 @@ import (
 	"github.com/gossip/gossip/terraform-provider/internal/membership"
 )
 
-// ErrUnsupported reports that only gossip agents, or newer ones, support the request.
+// ErrUnsupported reports that only gossip agents support the request.
 var ErrUnsupported = client.ErrUnsupported
 
 // Fire fires a user event at most once and returns the node name of the agent that sent it. It

@@ -165,16 +165,3 @@ func (a *Agent) Rollouts(ctx context.Context, key string) (list []api.Rollout, e
 	})
 	return list, err
 }
-
-// HasRollouts reports whether the agent knows rollouts, also if it refuses to list them.
-func (a *Agent) HasRollouts(ctx context.Context) (ok bool, err error) {
-	err = a.read(ctx, "list the rollouts", func(ctx context.Context, c *client.Client) error {
-		_, err := c.RolloutList(ctx, "")
-		if _, refused := errors.AsType[*client.RemoteError](err); err != nil && !refused {
-			return err
-		}
-		ok = !errors.Is(err, ErrUnsupported)
-		return nil
-	})
-	return ok, err
-}

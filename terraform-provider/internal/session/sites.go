@@ -83,7 +83,7 @@ func (a *Agent) readSites(
 			return err
 		}
 		if view.Datacenter == "" {
-			return finalError{fmt.Errorf("%w: it runs Serf, or a version of gossip without sites", ErrUnsupported)}
+			return finalError{fmt.Errorf("%w: it runs Serf, which has no sites", ErrUnsupported)}
 		}
 		ctx, cancel := context.WithTimeout(ctx, a.cfg.Timeout)
 		defer cancel()
