@@ -66,7 +66,7 @@ func readRelease(dir string) (release, error) {
 		}
 	}
 	if r.version == "" {
-		return r, fmt.Errorf("%s is not from a release of gossip 0.2.0 or later", r.path(checksums))
+		return r, fmt.Errorf("%s names no list of dependencies, so it is not from a release of gossip", r.path(checksums))
 	}
 	return r, nil
 }

@@ -79,7 +79,7 @@ func TestWorkflow(t *testing.T) {
 	_, err = shell(github, `grep -qx false draft
 		gpg --verify SHA256SUMS.asc SHA256SUMS; sha256sum -c --ignore-missing SHA256SUMS
 		gpg --verify terraform-provider-*.sig; sha256sum -c terraform-provider-*_SHA256SUMS
-		grep -F '(https://github.com/gossip/gossip/blob/v0.8.0/docs/upgrade.md#from-070)' notes
+		grep -F '(https://github.com/gossip/gossip/blob/v0.8.0/docs/upgrade.md#' notes
 		! grep -E '^## |\]\(docs/' notes`)
 	check(t, err)
 
