@@ -104,26 +104,16 @@ func (s surface) addMetrics(t *testing.T, addr string) {
 func populated(t *testing.T, b *build, settings object) []*host {
 	hosts := newCluster(t, settings, b, b)
 	h := hosts[0]
-	if b.has(t, "service") {
-		h.register("api")
-		hosts[1].register("api")
-		h.await("resolve -short api.service.gossip", h.ip, hosts[1].ip)
-	}
-	if b.has(t, "kv") {
-		h.cli("kv", "put", "-wait=50s", "app/a", "text").ok(t)
-	}
-	if b.has(t, "sites") {
-		remote := hosts[1].follow("us", b)
-		h.await("service ls -datacenter=us", remote.name)
-		h.cli("failover", "set", "web", "-to=us", "-min-healthy=1").ok(t)
-		h.cli("service", "register", "-external=rds-1", "-name=sql", "-address="+newIP(), "-port=19007").ok(t)
-	}
-	if b.has(t, "rollout") {
-		h.startRollouts()
-	}
-	if b.has(t, "invite") {
-		h.cli("kv", "put", "-protect", "-wait=50s", "release/web", "v1").ok(t)
-	}
+	h.register("api")
+	hosts[1].register("api")
+	h.await("resolve -short api.service.gossip", h.ip, hosts[1].ip)
+	h.cli("kv", "put", "-wait=50s", "app/a", "text").ok(t)
+	remote := hosts[1].follow("us", b)
+	h.await("service ls -datacenter=us", remote.name)
+	h.cli("failover", "set", "web", "-to=us", "-min-healthy=1").ok(t)
+	h.cli("service", "register", "-external=rds-1", "-name=sql", "-address="+newIP(), "-port=19007").ok(t)
+	h.startRollouts()
+	h.cli("kv", "put", "-protect", "-wait=50s", "release/web", "v1").ok(t)
 	h.await("rtt n1 n2")
 	return hosts
 }
@@ -138,7 +128,6 @@ func (h *host) prepare(line string, peer *host) {
 	case strings.Contains(line, "force-leave"):
 		peer.stop()
 		h.await("members -status=failed", peer.name)
-	case !h.build.has(h.t, "invite"):
 	case strings.Contains(line, "promote"), strings.Contains(line, "approve"):
 		h.awaitApproval("release/web")
 	case strings.HasPrefix(line, "cluster merge"):
@@ -146,12 +135,10 @@ func (h *host) prepare(line string, peer *host) {
 	case strings.Contains(line, "skip-watch"):
 		h.cli("rollout", "start", "app/watched", "v1", "-service=web", "-node=n1", "-force", "-no-drain", "-watch=1h", "-detach").ok(h.t)
 		h.await("rollout status -format=json app/watched", "watch_ends")
-	case !h.build.has(h.t, "deploy"):
 	case line == "deploy: -dry-run shop v1":
 		addShop(h, peer)
 	case line == statusWithProblems, strings.HasSuffix(line, "/attention"):
 		h.addProblems()
-	case !h.build.since("0.6.0"):
 	case strings.Contains(line, "/deploys?"):
 		addShop(h, peer)
 		h.deploy(h.build, "v1").ok(h.t)
@@ -160,13 +147,8 @@ func (h *host) prepare(line string, peer *host) {
 	}
 }
 
-// acceptTokens returns the settings with which a build accepts the tokens of the cluster, if it has them.
-func acceptTokens(t *testing.T, b *build) object {
-	if !b.has(t, "invite") {
-		return nil
-	}
-	return object{"cluster_tokens": true}
-}
+// acceptTokens are the settings with which an agent accepts the tokens of the cluster.
+var acceptTokens = object{"cluster_tokens": true}
 
 // scriptEnv prepares the directory of a host for scripts, and returns their environment.
 func (h *host) scriptEnv() []string {
@@ -178,22 +160,15 @@ func (h *host) scriptEnv() []string {
 
 func TestJSON(t *testing.T) {
 	guard(t, "json", func(t *testing.T, b *build) surface {
-		hosts := populated(t, b, acceptTokens(t, b))
+		hosts := populated(t, b, acceptTokens)
 		h := hosts[0]
 		values := strings.NewReplacer(": ", " -format=json ", "$KEY", newKey(), "$FIRSTKEY", h.key, "$PEER", hosts[1].bind(), "$NOWHERE", nowhere,
 			"$DNSKEY", h.cli("dns", "keygen").ok(t))
 		env, s := h.scriptEnv(), surface{}
 		for _, line := range contentLines(read(t, own("testdata", "commands"))) {
-			line, first, limited := strings.Cut(line, " # since ")
-			if limited && !b.since(first) {
-				continue
-			}
-			if line == statusWithProblems && !b.has(t, "deploy") {
-				continue // 0.4.0 would show its undo, which still waits for an approval
-			}
 			h.prepare(line, hosts[1])
 			r := run(t, h.dir, env, b.path(gossip), strings.Fields(values.Replace(line+" "))...)
-			if !s.addJSON("("+strings.Replace(line, ":", "", 1)+")", r.stdout) && b == previous() {
+			if !s.addJSON("("+strings.Replace(line, ":", "", 1)+")", r.stdout) && b == previous {
 				t.Errorf("want JSON from %v", r)
 			}
 		}
@@ -203,19 +178,16 @@ func TestJSON(t *testing.T) {
 
 func TestHTTP(t *testing.T) {
 	guard(t, "http", func(t *testing.T, b *build) surface {
-		if !b.has(t, "-http-addr") {
-			return nil
-		}
 		hosts, s := populated(t, b, nil), surface{}
 		h := hosts[0]
 		awaitPage(t, "http://"+h.http()+"/readyz")
 		routes, done := read(t, own("testdata", "routes")), ""
 		for _, line := range contentLines(routes) {
 			h.prepare(line, hosts[1])
-			if strings.Contains(line, "$DONE") && b.has(t, "rollout") {
+			if strings.Contains(line, "$DONE") {
 				done = decode[struct{ ID string }](t, h.cli("rollout", "status", "-format=json", "app/done").ok(t)).ID
 			}
-			if !s.addRoute(t, h.http(), line, "$PEER", hosts[1].bind(), "$DONE", done) && b == previous() {
+			if !s.addRoute(t, h.http(), line, "$PEER", hosts[1].bind(), "$DONE", done) && b == previous {
 				t.Errorf("%s fails", line)
 			}
 		}
@@ -249,9 +221,9 @@ func TestMetrics(t *testing.T) {
 				packets <- string(buffer[:n])
 			}
 		}()
-		settings := object{"statsd_addr": statsd.LocalAddr().String()}
-		if b.has(t, "sites") {
-			settings["site"] = object{"ap": object{"addresses": []string{nowhere}}}
+		settings := object{
+			"statsd_addr": statsd.LocalAddr().String(),
+			"site":        object{"ap": object{"addresses": []string{nowhere}}},
 		}
 		h := populated(t, b, settings)[0]
 		// A reply code has a metric only after its first use. The site ap is down.
@@ -280,14 +252,12 @@ func TestMetrics(t *testing.T) {
 				}
 			}
 		}
-		if b.has(t, "-http-addr") {
-			s.addMetrics(t, h.http())
-		}
-		if b.since("0.8.0") { // some metrics exist only with other DNS servers
-			copying := newCluster(t, copyingZone(t), b)[0]
-			awaitPage(t, "http://"+copying.http()+"/metrics", "gossip_dns_update_names")
-			s.addMetrics(t, copying.http())
-		}
+		s.addMetrics(t, h.http())
+
+		// Some metrics exist only with other DNS servers.
+		copying := newCluster(t, copyingZone(t), b)[0]
+		awaitPage(t, "http://"+copying.http()+"/metrics", "gossip_dns_update_names")
+		s.addMetrics(t, copying.http())
 		return s
 	})
 }

@@ -1,8 +1,9 @@
-// Package compat compares the working tree with the releases in .ci/releases: their public surfaces,
-// clusters of mixed versions, and stored data. It imports no package of the product.
+// Package compat compares the working tree with the releases in .ci/releases. It imports no package
+// of the product.
 //
-// It uses only the previous release. The build tag long adds the oldest, and long with release
-// adds those between them.
+// Interfaces, mixed clusters and the way back are tested with the last release. The tests
+// TestStored* also read the data of the oldest release with the build tag long, and of all releases
+// with long and release.
 package compat
 
 import (
@@ -34,11 +35,10 @@ type build struct {
 
 var (
 	tree     *build
-	releases []*build // oldest first
-	builds   []*build // the releases, then the tree
+	previous *build   // the last release
+	writers  []*build // the releases whose stored data this run reads, oldest first
 
 	numbers []string // of all releases, oldest first
-	omitted []string // the numbers that are not in releases
 
 	long        bool // the build tag long is set
 	allReleases bool // the build tags long and release are set
@@ -84,28 +84,19 @@ func findBuilds() error {
 		numbers = append(numbers, number)
 		selected := i == len(lines)-1 || i == 0 && long || allReleases
 		if !selected {
-			omitted = append(omitted, number)
 			continue
 		}
 		b, err := buildRelease(root, number, commit)
 		if err != nil {
 			return err
 		}
-		releases, builds = append(releases, b), append(builds, b)
+		writers = append(writers, b)
 	}
-	if len(releases) == 0 {
+	if len(writers) == 0 {
 		return errors.New(".ci/releases lists no commit")
 	}
-	builds = append(builds, tree)
+	previous = writers[len(writers)-1]
 	return nil
-}
-
-// previous returns the latest release.
-func previous() *build { return releases[len(releases)-1] }
-
-// releasesSince returns the release with this number, and all later ones.
-func releasesSince(number string) []*build {
-	return slices.DeleteFunc(slices.Clone(releases), func(b *build) bool { return !b.since(number) })
 }
 
 // since reports whether a build is the release with this number, or later.
@@ -136,16 +127,12 @@ func buildRelease(repository, number, commit string) (*build, error) {
 		return nil, err
 	}
 	defer os.RemoveAll(partial)
-	version := "v" + number
-	if number == "0.3.0" {
-		version = commit[:7] // as in a clone without tags; its agents report this to other members
-	}
 	archive := filepath.Join(partial, "source.tar")
 	for _, args := range [][]string{
 		{"git", "-C", repository, "archive", "-o", archive, commit},
 		{"tar", "-xf", archive},
 		{"rm", archive},
-		{"make", "build", "VERSION=" + version, "COMMIT=" + commit},
+		{"make", "build", "VERSION=v" + number, "COMMIT=" + commit},
 	} {
 		cmd := exec.Command(args[0], args[1:]...)
 		cmd.Dir, cmd.Env = partial, goEnv(partial)
@@ -175,7 +162,7 @@ func own(path ...string) string {
 func TestMissingHistory(t *testing.T) {
 	dir := t.TempDir()
 	must(t, exec.Command("git", "init", dir).Run())
-	if _, err := buildRelease(dir, releases[0].name, strings.Repeat("1", 40)); err == nil || !strings.Contains(err.Error(), "git fetch --unshallow") {
+	if _, err := buildRelease(dir, previous.name, strings.Repeat("1", 40)); err == nil || !strings.Contains(err.Error(), "git fetch --unshallow") {
 		t.Errorf("got %v, want the advice to fetch the history", err)
 	}
 }

@@ -32,19 +32,6 @@ func (h *host) http() string { return h.ip + ":19004" }
 
 func newKey() string { return base64.StdEncoding.EncodeToString([]byte(rand.Text()[:16])) }
 
-// has reports whether a release has a command of gossip or a flag of its agent. The tree must have
-// everything, so that a removal cannot switch off a test.
-func (b *build) has(t *testing.T, name string) bool {
-	if b == tree {
-		return true
-	}
-	command := gossip
-	if name[0] == '-' {
-		command += " agent"
-	}
-	return strings.Contains(b.help(t)[command], "  "+name+" ")
-}
-
 // newCluster starts the hosts n1, n2, ... with these builds. Each publishes the service web by a tag.
 func newCluster(t *testing.T, settings object, members ...*build) []*host {
 	var hosts []*host
@@ -96,6 +83,21 @@ func (h *host) start(b *build) {
 	h.await("members", h.name)
 }
 
+// changeAll stops all agents, and only then starts them with a build. So two builds never meet.
+func changeAll(b *build, hosts ...*host) {
+	var addresses []string
+	for _, h := range hosts {
+		h.stop()
+		addresses = append(addresses, h.bind())
+	}
+	for _, h := range hosts {
+		h.start(b)
+	}
+	for _, h := range hosts {
+		h.await("members -status=alive", addresses...)
+	}
+}
+
 // kill ends the agent as a crash does.
 func (h *host) kill() {
 	must(h.t, h.process.Signal(os.Kill))
@@ -110,17 +112,13 @@ func (h *host) configure() string {
 		"keyring_file": "keyring", "tags_file": "tags",
 		"event_handlers": []string{"user:deploy=sh deploy", "query:release=echo v1"},
 	}
-	if b.has(t, "-http-addr") {
+	if b.since("0.2.0") {
 		settings["http_addr"] = h.http()
-	}
-	if b.has(t, "-data-dir") {
 		settings["data_dir"] = h.dir + "/data"
-	}
-	if b.has(t, "kv") {
 		settings["event_handlers"] = append(settings["event_handlers"].([]string),
 			"entry:app/=echo $GOSSIP_ENTRY_KEY >>handled", "entry:bad/=test "+h.name+" != n2")
 	}
-	if b.has(t, "deploy") {
+	if b.since("0.5.0") {
 		settings["event_handlers"] = append(settings["event_handlers"].([]string), "entry:"+shopKey+"=sh install")
 	}
 	maps.Copy(settings, h.settings)

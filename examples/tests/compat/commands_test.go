@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// TestCommands takes the names from the help texts of the releases, and tries each with the parser
-// of the program. So the help may omit deprecated names.
+// TestCommands takes the names from the help texts of the last release, and tries each with the
+// parser of the program. So the help of the tree may omit a name.
 func TestCommands(t *testing.T) {
 	known := map[string][]string{} // flags by command, such as "gossip kv put"
 	guard(t, "commands", func(t *testing.T, b *build) surface {
@@ -79,10 +79,8 @@ func (b *build) help(t *testing.T) map[string]string {
 		name := gossip + " " + queue[0]
 		texts[name] = b.output(t, b.bin, name+" -h")
 		queue = append(queue, matches(`(?m)^  (`+queue[0]+` [a-z-]+)  `, texts[name])...)
-		queue = append(queue, matches(`(?m)^Earlier name.*: gossip (.+)`, texts[name])...)
 	}
 	for _, word := range lbCommands {
-		// Up to 0.8.0, the overview has the flags of all commands.
 		texts[lbsync+" "+word] = lbHelp + "\n" + b.output(t, b.bin, lbsync+" help "+word)
 	}
 	helpOf[b] = texts

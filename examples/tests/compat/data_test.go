@@ -4,65 +4,25 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
-	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
 )
 
-// bothWays runs a test as an upgrade from each release, and as a rollback to it.
-func bothWays(t *testing.T, test func(t *testing.T, writer, reader *build)) {
-	bothWaysWith(t, "agent", test)
-}
-
-// bothWaysWith is bothWays for the releases that have a command.
-func bothWaysWith(t *testing.T, command string, test func(t *testing.T, writer, reader *build)) {
-	bothWaysSince(t, releasesWith(t, command)[0].name, test)
-}
-
-// bothWaysSince is bothWays for a release and all later ones.
-func bothWaysSince(t *testing.T, number string, test func(t *testing.T, writer, reader *build)) {
-	t.Parallel()
-	for _, release := range releasesSince(number) {
-		parallel(t, "from "+release.name, func(t *testing.T) { test(t, release, tree) })
-		parallel(t, "back to "+release.name, func(t *testing.T) { test(t, tree, release) })
-	}
-}
-
-func releasesWith(t *testing.T, command string) []*build {
-	if !previous().has(t, command) {
-		t.Fatalf("did not find the command %s in the latest release", command)
-	}
-	return slices.DeleteFunc(slices.Clone(releases), func(b *build) bool { return !b.has(t, command) })
-}
-
-func same(t *testing.T, what, before, after string) {
-	t.Helper()
-	// Agents print an empty value in either way, depending on whether they have restarted.
-	empty := strings.NewReplacer(`"value": null`, `"value": ""`)
-	if before == "" || empty.Replace(before) != empty.Replace(after) {
-		t.Errorf("%s was\n%.2000s\nand is now\n%.2000s", what, before, after)
-	}
-}
-
-func TestPeersTagsAndKeys(t *testing.T) {
-	bothWays(t, func(t *testing.T, writer, reader *build) {
-		hosts, key := newCluster(t, peerMemory(t, writer, reader), writer, writer), newKey()
+func TestStoredPeersTagsAndKeys(t *testing.T) {
+	storedSince(t, "0.1.0", func(t *testing.T, writer, reader *build) {
+		hosts, key := newCluster(t, peerMemory(writer), writer, writer), newKey()
 		hosts[0].cli("tags", "-set", "note=a ü").ok(t)
 		hosts[0].cli("keys", "-install", key).ok(t)
-		hosts[1].stop()
-		for _, h := range hosts {
-			h.start(reader)
-		}
-		awaitMembers(t, hosts)
+		changeAll(reader, hosts...)
 		hosts[1].cli("members", "-format=json").ok(t, "a ü")
 		hosts[1].cli("keys", "-use", key).ok(t)
 	})
 }
 
 // The agent is alone, so that no peer can replace what it loses.
-func TestEntries(t *testing.T) {
-	bothWaysWith(t, "kv", func(t *testing.T, writer, reader *build) {
+func TestStoredEntries(t *testing.T) {
+	storedSince(t, "0.2.0", func(t *testing.T, writer, reader *build) {
 		h := newCluster(t, nil, writer)[0]
 		values := map[string]string{"app/empty": "", "app/ü": "\x00\xff\n", "app/large": strings.Repeat("x", 100_000), "deleted": "x"}
 		for key, value := range values {
@@ -71,16 +31,13 @@ func TestEntries(t *testing.T) {
 		h.cli("kv", "import", write(t, h.dir, "import", `[{"key": "flagged", "flags": 42, "value": "eA=="}]`)).ok(t)
 		h.cli("kv", "rm", "deleted").ok(t)
 		h.cli("kv", "freeze", "-reason=migration").ok(t)
-		// One client reads before and after, so that only the data can differ.
-		view := func() string {
-			return h.client(releaseOf(writer, reader), "kv", "ls", "-format=json", "app/").ok(t, "app/large")
-		}
-		export, list, handled := h.cli("kv", "export").ok(t, "flagged"), view(), read(t, h.dir, "handled")
+		export, handled := h.cli("kv", "export").ok(t, "flagged"), read(t, h.dir, "handled")
+		entries, list := h.view("kv export"), h.view("kv ls -format=json app/", "app/large")
 
 		h.start(reader)
 		h.await("kv get flagged")
-		same(t, "the export", export, h.client(writer, "kv", "export").ok(t))
-		same(t, "the list with versions", list, view())
+		keeps(t, "the entries", entries, h.view("kv export"))
+		keeps(t, "the list with versions", list, h.view("kv ls -format=json app/"))
 		if r := h.cli("kv", "put", "a", "b"); r.code == 0 || !strings.Contains(r.stderr, "migration") {
 			t.Errorf("the store was frozen, but: %v", r)
 		}
@@ -91,19 +48,12 @@ func TestEntries(t *testing.T) {
 
 		empty := newCluster(t, nil, reader)[0]
 		empty.cli("kv", "import", write(t, empty.dir, "export", export)).ok(t)
-		same(t, "the imported export", export, empty.client(writer, "kv", "export").ok(t))
+		keeps(t, "the imported export", entries, empty.view("kv export"))
 	})
 }
 
-func releaseOf(a, b *build) *build {
-	if a == tree {
-		return b
-	}
-	return a
-}
-
-func TestRegisteredServices(t *testing.T) {
-	bothWaysWith(t, "service", func(t *testing.T, writer, reader *build) {
+func TestStoredRegisteredServices(t *testing.T) {
+	storedSince(t, "0.2.0", func(t *testing.T, writer, reader *build) {
 		var broken atomic.Bool
 		web := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			if broken.Load() {
@@ -119,157 +69,139 @@ func TestRegisteredServices(t *testing.T) {
 		h.cli("service", "maintenance", "-reason=repair", "stopped", "on").ok(t)
 		h.cli("service", "register", "-name=checked", "-port=19005", "-interval=1s", "-check-http", web.URL).ok(t)
 		h.await("resolve -short checked.service.gossip", h.ip)
-		view := func() string {
-			client := releaseOf(writer, reader)
-			list := h.client(client, "service", "ls", "-format=json").ok(t, "repair") +
-				h.client(client, "service", "show", "-format=json", "checked").ok(t, web.URL)
-			return strings.Join(slices.DeleteFunc(contentLines(list), func(line string) bool {
-				return strings.HasPrefix(line, `"since"`) || strings.HasPrefix(line, `"output"`)
-			}), " ")
+		view := func() any {
+			return []any{h.view("service ls -format=json", "repair"), h.view("service show -format=json checked", web.URL)}
 		}
 		before := view()
 		h.start(reader)
 		h.await("service show checked", "200 OK")
-		same(t, "the list of services", before, view())
+		keeps(t, "the list of services", before, view(), "since", "output")
 		broken.Store(true)
 		h.await("service ls -format=json", "critical")
 	})
 }
 
 // The checks have a TTL and nothing reports to them again, so only the files have their results.
-func TestCheckResultsAndTagChanges(t *testing.T) {
-	bothWaysWith(t, "reload", func(t *testing.T, writer, reader *build) {
-		h := newCluster(t, object{
-			"tags_file": nil, "tags": object{"svc:web": "19005", "deleted": "x", "changed": "old"},
-			"service": object{"name": "configured", "port": 19005, "check": object{"ttl": "1h"}},
-		}, writer)[0]
-		h.register("api")
-		h.cli("tags", "-delete=deleted", "-set=changed=new", "-set=added=a ü").ok(t)
-		tags := func() string {
-			return fmt.Sprint(decode[struct{ Members []struct{ Tags object } }](t, h.cli("members", "-format=json").ok(t, "a ü", "new")))
-		}
-		before := tags()
-		// A stop saves the results in checks.json. After a kill, the last ones are in checks.log.
-		for _, c := range []struct {
-			status string
-			end    func(*host)
-		}{{"warning", func(h *host) { h.stop() }}, {"passing", (*host).kill}} {
-			h.start(writer)
-			for _, name := range []string{"api", "configured"} {
-				h.cli("service", "check", "-output=reported as "+c.status, "service:"+name, c.status).ok(t)
-			}
-			c.end(h)
-			h.start(reader)
-			for _, name := range []string{"api", "configured"} {
-				h.cli("service", "show", "-format=json", name).ok(t, `"status": "`+c.status+`"`, "reported as "+c.status)
-			}
-			same(t, "the tags", before, tags())
-		}
+// A stop saves the results in checks.json. After a kill, the last ones are in checks.log.
+func TestStoredCheckResultsAndTagChanges(t *testing.T) {
+	storedSince(t, "0.3.0", func(t *testing.T, writer, reader *build) {
+		parallel(t, "stop", func(t *testing.T) { tryCheckResults(t, writer, reader, func(h *host) { h.stop() }) })
+		parallel(t, "kill", func(t *testing.T) { tryCheckResults(t, writer, reader, (*host).kill) })
 	})
 }
 
+func tryCheckResults(t *testing.T, writer, reader *build, end func(*host)) {
+	h := newCluster(t, object{
+		"tags_file": nil, "tags": object{"svc:web": "19005", "deleted": "x", "changed": "old"},
+		"service": object{"name": "configured", "port": 19005, "check": object{"ttl": "1h"}},
+	}, writer)[0]
+	h.register("api")
+	h.cli("tags", "-delete=deleted", "-set=changed=new", "-set=added=a ü").ok(t)
+	tags := func() string {
+		return fmt.Sprint(decode[struct{ Members []struct{ Tags object } }](t, h.cli("members", "-format=json").ok(t, "a ü", "new")))
+	}
+	before := tags()
+
+	h.start(writer)
+	for _, name := range []string{"api", "configured"} {
+		h.cli("service", "check", "-output=reported", "service:"+name, "warning").ok(t)
+	}
+	end(h)
+
+	h.start(reader)
+	for _, name := range []string{"api", "configured"} {
+		h.cli("service", "show", "-format=json", name).ok(t, `"status": "warning"`, "reported")
+	}
+	same(t, "the tags", before, tags())
+}
+
 // The other site is down, and the agent is alone, so that nothing can replace what it loses.
-func TestSitesAndExternalServices(t *testing.T) {
-	bothWaysWith(t, "sites", func(t *testing.T, writer, reader *build) {
+func TestStoredSitesAndExternalServices(t *testing.T) {
+	storedSince(t, "0.3.0", func(t *testing.T, writer, reader *build) {
 		hosts := newCluster(t, nil, writer, writer)
 		gateway, h := hosts[0], hosts[1]
 		remote := gateway.follow("us", writer)
+		remove := "rm"
+		if !writer.since("0.4.0") {
+			remove = "deregister"
+		}
 		for _, line := range []string{
 			"failover set web -to=us,ap -min-healthy=2 -return-after=1m",
 			"service register -external=rds-1 -name=sql -address=127.0.0.2 -port=19007 -tag=primary",
 			"service register -external=rds-2 -name=sql -address=127.0.0.3 -port=19007",
-			"service deregister -external=rds-2 sql",
+			"service " + remove + " -external=rds-2 sql",
 		} {
 			h.cli(strings.Fields(line)...).ok(t)
 		}
 		h.await("resolve -short web.service.us", remote.ip)
-		view := func() string {
-			client := releaseOf(writer, reader)
-			rules := decode[object](t, h.client(client, "failover", "list", "-format=json").ok(t, "ap"))["rules"]
-			return encode(t, rules) + h.client(client, "service", "ls", "-all", "sql").ok(t, "rds-1", "primary") +
-				h.client(client, "service", "ls", "-datacenter=us").ok(t, remote.name)
+		view := func() any {
+			return []any{
+				h.view("failover list -format=json", "ap").(object)["rules"],
+				h.view("service ls -format=json -all sql", "rds-1", "primary"),
+				h.view("service ls -format=json -datacenter=us", remote.name),
+			}
 		}
 		before := view()
 		gateway.cli("leave").ok(t)
 		h.await("members -status=left", gateway.name)
+		gateway.stop()
 		remote.stop()
 		h.start(reader)
 		h.await("resolve -short web.service.us", remote.ip)
-		same(t, "the rules and services", before, view())
+		keeps(t, "the rules and services", before, view())
 	})
 }
 
-func TestRollouts(t *testing.T) {
-	bothWaysWith(t, "rollout", func(t *testing.T, writer, reader *build) {
+func TestStoredRollouts(t *testing.T) {
+	storedSince(t, "0.3.0", func(t *testing.T, writer, reader *build) {
 		hosts := newCluster(t, nil, writer, writer)
 		h := hosts[0]
 		h.startRollouts()
 		h.cli("rollout", "pause", "app/running").ok(t)
-		view := func() string {
-			return h.client(releaseOf(writer, reader), "rollout", "status", "-format=json", "app/done").ok(t, "promoted")
-		}
+		view := func() any { return h.view("rollout status -format=json app/done", "promoted") }
 		before := view()
 		hosts[1].await("rollout status app/running", "paused")
-		hosts[1].stop()
-		for _, h := range hosts {
-			h.start(reader)
-		}
-		awaitMembers(t, hosts)
-		same(t, "the ended rollout", before, view())
+		changeAll(reader, hosts...)
+		keeps(t, "the ended rollout", before, view())
 		h.await("rollout status app/running", "paused")
 		h.cli("rollout", "abort", "app/running").ok(t)
 		for _, h := range hosts {
 			h.await("kv get app/running", "v1")
 			h.cli("kv", "get", "app/done").ok(t, "v2")
 		}
-
-		// The driver and the member of a rollout need not have the same build.
-		hosts[1].start(writer)
-		awaitMembers(t, hosts)
-		h.cli("rollout", "start", "app/done", "v3", "-service=web", "-drain=0s", "-watch=0s").ok(t)
-		hosts[1].await("kv get app/done", "v3")
-		// A member that the driver cannot ask is skipped, and gets the value too.
-		status := decode[struct{ Members []struct{ Phase string } }](t, h.cli("rollout", "status", "-format=json", "app/done").ok(t))
-		same(t, "the phases of the members", "[{updated} {updated}]", fmt.Sprint(status.Members))
 	})
 }
 
-// A rollout that waits for its approval still does so, and can be undone.
-func TestApprovalAndUndo(t *testing.T) {
-	bothWaysWith(t, "invite", func(t *testing.T, writer, reader *build) {
+// A rollout that waits for its approval still does so, and one that has ended can be undone.
+func TestStoredApprovalAndUndo(t *testing.T) {
+	storedSince(t, "0.4.0", func(t *testing.T, writer, reader *build) {
 		hosts := newCluster(t, nil, writer, writer)
 		h := hosts[0]
-		change := func(b *build) {
-			hosts[1].stop()
-			for _, h := range hosts {
-				h.start(b)
-			}
-			awaitMembers(t, hosts)
+		for _, key := range []string{"app/ended", "app/waiting"} {
+			h.cli("kv", "put", "-protect", "-wait=50s", key, "v1").ok(t)
 		}
-		h.cli("kv", "put", "-protect", "-wait=50s", "app/a", "v1").ok(t)
-		h.awaitApproval("app/a")
-		hosts[1].await("rollout status -format=json app/a", `"needs_approval": true`)
-		change(reader)
-		h.await("rollout status -format=json app/a", `"needs_approval": true`)
-		h.cli("rollout", "promote", "app/a").ok(t)
-		hosts[1].await("kv get app/a", "v2")
-		change(writer)
-		h.cli("rollout", "undo", "-detach", "app/a").ok(t)
-		if undo := h.cli("rollout", "status", "-format=json", "app/a").ok(t); strings.Contains(undo, `"pause_after"`) { // up to 0.4.0
-			h.await("rollout status -format=json app/a", `"needs_approval": true`)
-			h.cli("rollout", "promote", "app/a").ok(t)
-		}
-		hosts[1].await("kv get app/a", "v1")
+		h.awaitApproval("app/ended")
+		h.cli("rollout", "promote", "app/ended").ok(t)
+		hosts[1].await("rollout status -format=json app/ended", `"state": "promoted"`)
+		h.awaitApproval("app/waiting")
+		hosts[1].await("rollout status -format=json app/waiting", `"needs_approval": true`)
+
+		changeAll(reader, hosts...)
+		h.await("rollout status -format=json app/waiting", `"needs_approval": true`)
+		h.cli("rollout", "promote", "app/waiting").ok(t)
+		hosts[1].await("kv get app/waiting", "v2")
+		h.cli("rollout", "undo", "-detach", "app/ended").ok(t)
+		hosts[1].await("kv get app/ended", "v1")
 	})
 }
 
-// A deploy that waits for its approval is finished by the other build, and undone in a mixed cluster.
-func TestDeploys(t *testing.T) {
-	bothWaysWith(t, "deploy", func(t *testing.T, writer, reader *build) {
+// A deploy that waits for its approval is finished and undone by the other build.
+func TestStoredDeploys(t *testing.T) {
+	storedSince(t, "0.5.0", func(t *testing.T, writer, reader *build) {
 		hosts := newCluster(t, nil, writer, writer)
 		h, peer := hosts[0], hosts[1]
 		addShop(hosts...)
-		h.deploy(reader, "v1").ok(t)
+		h.deploy(writer, "v1").ok(t)
 		if r := h.deploy(writer, "bad"); r.code != 1 {
 			t.Fatalf("want a rollback from %v", r)
 		}
@@ -277,7 +209,7 @@ func TestDeploys(t *testing.T) {
 			t.Fatalf("want a pause from %v", r)
 		}
 		view := func() string {
-			text := h.client(releaseOf(writer, reader), "deploy", "-format=json", "shop").ok(t, `"requested": "v2"`, "no such release")
+			text := encode(t, h.view("deploy -format=json shop", `"requested": "v2"`, "no such release"))
 			return encode(t, decode[struct {
 				Release   string
 				Protected bool
@@ -289,43 +221,22 @@ func TestDeploys(t *testing.T) {
 		}
 		peer.await("deploy -format=json shop", `"needs_approval": true`)
 		before := view()
-		peer.stop()
-		for _, h := range hosts {
-			h.start(reader)
-		}
-		awaitMembers(t, hosts)
+		changeAll(reader, hosts...)
 		h.await("deploy -format=json shop", `"needs_approval": true`)
 		same(t, "the deploys and installs", before, view())
 		h.cli("rollout", "resume", shopKey).ok(t)
-		h.deploy(writer, "v2").ok(t, "shop runs v2 on 2 hosts")
+		h.deploy(reader, "v2").ok(t, "shop runs v2 on 2 hosts")
 
-		peer.start(writer)
-		awaitMembers(t, hosts)
 		h.await("resolve -short shop.service", h.ip, peer.ip)
 		h.cli("deploy", "-undo", "shop").ok(t, "shop runs v1 on 2 hosts")
 		same(t, "the installs of n2", "v1\nv2\nv1\n", read(t, peer.dir, "installs"))
-
-		// After an upgrade of the package, the new program can meet the old agent at a shutdown.
-		peer.client(reader, "service", "pre-stop").ok(t)
-		h.await("service ls -all shop", "drain")
-	})
-}
-
-// The entry of a load balancer says whether it reports problems, and which failover rules it ignores.
-func TestBalancerEntries(t *testing.T) {
-	bothWaysWith(t, "deploy", func(t *testing.T, writer, reader *build) {
-		lb := newBalancer(t, writer, 1)
-		lb.start(reader)
-		lb.hosts[0].cli("failover", "set", "web", "-to=us").ok(t)
-		h := lb.hosts[0].add("n2", reader)
-		awaitPage(t, "http://"+h.http()+"/v1/gossip/balancers?service=web", `"reports":true`, "ignores the failover rule")
 	})
 }
 
 // The ID of the cluster is in the entries _cluster/ID. The agent is alone, so only its file has
 // them.
-func TestClusterID(t *testing.T) {
-	bothWaysWith(t, "sites", func(t *testing.T, writer, reader *build) {
+func TestStoredClusterID(t *testing.T) {
+	storedSince(t, "0.3.0", func(t *testing.T, writer, reader *build) {
 		hosts := newCluster(t, nil, writer, writer)
 		h := hosts[0]
 		h.cli("kv", "put", "-wait=50s", "app/a", "text").ok(t)
@@ -343,43 +254,35 @@ func TestClusterID(t *testing.T) {
 	})
 }
 
-// A release that does not know scopes and expiry rejects such tokens, and loses none of them.
-func TestLimitedTokens(t *testing.T) {
-	t.Parallel()
-	for _, release := range releases {
-		if !release.has(t, "token") {
-			continue
-		}
-		knows := map[*build]bool{tree: true, release: strings.Contains(release.help(t)["gossip token new"], "-key-prefix")}
+func TestStoredLimitedTokens(t *testing.T) {
+	storedSince(t, "0.4.0", func(t *testing.T, writer, reader *build) {
 		dir := tempDir(t)
-		create := func(b *build, args ...string) string {
-			return b.run(t, dir, gossip, append([]string{"token", "new", "-tokens-file=tokens", "-level=write"}, args...)...).ok(t)
+		create := func(args ...string) string {
+			return writer.run(t, dir, gossip, append([]string{"token", "new", "-tokens-file=tokens", "-level=write"}, args...)...).ok(t)
 		}
-		scoped, expiring := create(tree, "-key-prefix=a b/", "scoped"), create(tree, "-expires=24h", "expiring")
-		oneKey, plain := create(tree, "-key=othe", "one-key"), create(release, "plain")
-		for _, b := range []*build{release, tree} {
-			h := newCluster(t, object{"tokens_file": dir + "/tokens", "default_level": "read"}, b)[0]
-			for token, want := range map[string]bool{scoped: false, oneKey: false, expiring: knows[b], plain: true} {
-				if r := h.cli("kv", "put", "other", "v", "-rpc-auth", token); (r.code == 0) != want {
-					t.Errorf("%s: want success %t, got %v", b.name, want, r)
-				}
-			}
-			if r := h.cli("kv", "put", "a b/c", "v", "-rpc-auth", scoped); (r.code == 0) != knows[b] {
-				t.Errorf("%s, inside the scope: %v", b.name, r)
+		scoped, oneKey := create("-key-prefix=a b/", "scoped"), create("-key=othe", "one-key")
+		expiring := create("-expires=24h", "expiring")
+
+		h := newCluster(t, object{"tokens_file": dir + "/tokens", "default_level": "read"}, reader)[0]
+		for token, want := range map[string]bool{scoped: false, oneKey: false, expiring: true} {
+			if r := h.cli("kv", "put", "other", "v", "-rpc-auth", token); (r.code == 0) != want {
+				t.Errorf("want success %t, got %v", want, r)
 			}
 		}
-	}
+		h.cli("kv", "put", "a b/c", "v", "-rpc-auth", scoped).ok(t)
+		h.cli("kv", "put", "othe", "v", "-rpc-auth", oneKey).ok(t)
+	})
 }
 
-func TestTokens(t *testing.T) {
-	bothWaysWith(t, "token", func(t *testing.T, writer, reader *build) {
+func TestStoredTokens(t *testing.T) {
+	storedSince(t, "0.2.0", func(t *testing.T, writer, reader *build) {
 		dir := tempDir(t)
 		levels, tokens := []string{"read", "write", "operate"}, []string{}
 		for _, level := range levels {
 			tokens = append(tokens, writer.run(t, dir, gossip, "token", "new", "-tokens-file=tokens", "-level", level, "to-"+level).ok(t))
 		}
 		reader.run(t, dir, gossip, "token", "new", "-tokens-file=tokens", "later").ok(t)
-		writer.run(t, dir, gossip, "token", "ls", "-tokens-file=tokens").ok(t, "to-read", "to-write", "to-operate", "later")
+		reader.run(t, dir, gossip, "token", "ls", "-tokens-file=tokens").ok(t, "to-read", "to-write", "to-operate", "later")
 		h := newCluster(t, object{"tokens_file": dir + "/tokens", "default_level": "read"}, reader)[0]
 		for has, token := range tokens {
 			for needs, line := range []string{"members", "kv put a b", "event a"} {
@@ -391,17 +294,18 @@ func TestTokens(t *testing.T) {
 	})
 }
 
-func TestDNSKeysAndMemberLists(t *testing.T) {
-	bothWays(t, func(t *testing.T, writer, reader *build) {
+func TestStoredDNSKeysAndMemberLists(t *testing.T) {
+	storedSince(t, "0.1.0", func(t *testing.T, writer, reader *build) {
 		for _, algorithm := range []string{"ecdsap256sha256", "ed25519"} {
 			dir := tempDir(t)
 			key := writer.run(t, dir, gossip, "dns", "keygen", "-dir", dir, "-algorithm", algorithm).ok(t)
 			same(t, "the DS record", writer.run(t, dir, gossip, "dns", "ds", key).ok(t), reader.run(t, dir, gossip, "dns", "ds", key).ok(t))
-			h := newCluster(t, object{"dns_dnssec_key": []string{key}}, reader)[0]
+			h := newCluster(t, object{"dns_dnssec_key": []string{key}}, writer)[0]
+			members := write(t, dir, "members.json", h.cli("members", "-format=json").ok(t))
+
+			h.start(reader)
 			record := strings.Fields(read(t, key+".key"))
 			h.await("resolve gossip. DNSKEY", record[len(record)-1])
-
-			members := write(t, dir, "members.json", h.client(writer, "members", "-format=json").ok(t))
 			reader.run(t, dir, gossip, "dns", "export", "-members-file", members).ok(t, h.ip, "19005")
 		}
 	})
@@ -435,15 +339,10 @@ func TestRing(t *testing.T) {
 	})
 }
 
-func TestLbsyncState(t *testing.T) {
-	bothWays(t, func(t *testing.T, writer, reader *build) {
-		// The releases reduce weights above 256 in different ways. An upgrade must keep either ring,
-		// but an earlier release cannot know the rule of a later one.
-		weights := []int{200, 400, 600}
-		if !reader.since("0.2.0") {
-			weights = []int{20, 40, 60}
-		}
-		lb := newBalancer(t, writer, weights...)
+func TestStoredLbsyncState(t *testing.T) {
+	storedSince(t, "0.1.0", func(t *testing.T, writer, reader *build) {
+		// The releases reduce weights above 256 in different ways. An upgrade must keep either ring.
+		lb := newBalancer(t, writer, 200, 400, 600)
 		stop := lb.start(writer)
 		// Only the state knows a failed member's slot and place on the ring, and the orders.
 		lb.hosts[1].stop()
@@ -463,6 +362,7 @@ func TestLbsyncState(t *testing.T) {
 		}
 		before := view(writer)
 		stop()
+		changeAll(reader, lb.hosts[0], lb.hosts[2])
 		// A daemon can be ready while changes still wait. 'once' completes them; 3 means held removals.
 		if r := lb.cli(reader, "once"); r.code != 0 && r.code != 3 {
 			t.Fatal(r)
@@ -472,16 +372,16 @@ func TestLbsyncState(t *testing.T) {
 	})
 }
 
-// The entry of an instance says that the shutdown of its host drains it, so that a cache keeps its keys.
-func TestDrainOfAShutdown(t *testing.T) {
-	bothWaysSince(t, "0.9.0", func(t *testing.T, writer, reader *build) {
-		hosts := newCluster(t, nil, writer, reader)
-		for _, h := range hosts {
-			h.register("cache")
-		}
-		hosts[0].await("resolve -short cache.service", hosts[0].ip, hosts[1].ip)
+// gossip-lbsync is stopped, so only the agent's file has the entry of its load balancer.
+func TestStoredBalancerEntries(t *testing.T) {
+	storedSince(t, "0.5.0", func(t *testing.T, writer, reader *build) {
+		lb := newBalancer(t, writer, 1)
+		h := lb.hosts[0]
+		stop := lb.start(writer)
+		h.await("kv ls _balancer/", "_balancer/n1/")
+		stop()
 
-		hosts[0].cli("service", "pre-stop").ok(t)
-		hosts[1].await("service ls -all -format=json cache", `"shutting_down": true`)
+		h.start(reader)
+		awaitPage(t, "http://"+h.http()+"/v1/gossip/balancers?service=web", `"reports":true`)
 	})
 }

@@ -32,12 +32,8 @@ func TestStatedDefaults(t *testing.T) {
 		}
 		s.addTable("setting", b.documented(t, "| key | flag | type |"), 0, 3)
 		s.addTable("lbsync", b.documented(t, "| block | key |"), 1, 2)
-		if b.has(t, "service") {
-			s.addDefinitions(b.documented(t, "| field | default |"))
-		}
-		if b.has(t, "sites") {
-			s.addTable("site", b.documented(t, "| key in `site` |"), 0, 1)
-		}
+		s.addDefinitions(b.documented(t, "| field | default |"))
+		s.addTable("site", b.documented(t, "| key in `site` |"), 0, 1)
 		for _, name := range []string{"gossip agent -bind", "setting retry_interval", "lbsync wait add"} {
 			if b != tree && s[name] == "" {
 				t.Errorf("did not find the default of %q; repair the extractor", name)
@@ -89,7 +85,7 @@ func (s surface) addTable(prefix string, rows [][]string, keyColumn, defaultColu
 // settings, and of a minimal configuration of gossip-lbsync. No command prints them, so the test
 // builds the programs with additions from testdata/probe.
 func TestDefaults(t *testing.T) {
-	guardLatest(t, "defaults", func(t *testing.T, b *build) surface {
+	guard(t, "defaults", func(t *testing.T, b *build) surface {
 		dir, s := tempDir(t), surface{}
 		write(t, dir, "lbsync.hcl", read(t, own("testdata", "probe", "lbsync.hcl")))
 		write(t, dir, "template", "")
@@ -128,7 +124,7 @@ func (b *build) buildProbe(t *testing.T, dir, path string) string {
 		filepath.Join(source, "probe_settings.go"):      own("testdata", "probe", program+".go"),
 	}
 
-	// Up to version 0.7.0, package main creates the flags. Later, internal/cli does.
+	// Package main and internal/cli create flags, or end the program.
 	files, err := filepath.Glob(filepath.Join(source, "*.go"))
 	must(t, err)
 	frame, err := filepath.Glob(filepath.Join(internalDir, "cli", "*.go"))

@@ -33,6 +33,9 @@ var (
 
 // application answers with the request that it gets. /secure requires HTTPS, as Django does.
 func application(w http.ResponseWriter, r *http.Request) {
+	if strings.HasPrefix(r.URL.Path, "/grpc.") { // init asks whether the service speaks gRPC
+		w.Header().Set("Content-Type", "application/grpc")
+	}
 	if r.URL.Path == "/secure" && r.Header.Get("X-Forwarded-Proto") != "https" {
 		w.Header().Set("Location", "https://web.test/secure")
 		w.WriteHeader(http.StatusMovedPermanently)
@@ -48,15 +51,26 @@ type front struct {
 	kind, listen string
 }
 
-func newFront(t *testing.T, kind string) front {
-	h, ip := newCluster(t, nil, tree)[0], newIP()
+// kindsFor returns the load balancers that have these options of init.
+func kindsFor(options string) []string {
+	if strings.Contains(options, "-mode=") {
+		return []string{"haproxy"}
+	}
+	return balancerKinds
+}
+
+func newFront(t *testing.T, kind string, agent *build) front {
+	h, ip := newCluster(t, nil, agent)[0], newIP()
 	web, err := net.Listen("tcp", h.ip+":19005")
 	must(t, err)
-	server := &httptest.Server{Listener: web, Config: &http.Server{Handler: http.HandlerFunc(application)}}
+	var protocols http.Protocols
+	protocols.SetHTTP1(true)
+	protocols.SetUnencryptedHTTP2(true) // for the mode grpc
+	server := &httptest.Server{Listener: web, Config: &http.Server{Handler: http.HandlerFunc(application), Protocols: &protocols}}
 	server.Start()
 	t.Cleanup(server.Close)
 
-	f := front{&balancer{t: t, dir: tempDir(t), http: ip + ":19004"}, kind, ip + ":19006"}
+	f := front{&balancer{t: t, dir: tempDir(t), http: ip + ":19004", hosts: []*host{h}}, kind, ip + ":19006"}
 	f.configure(ip, h.rpc())
 	head, _, _ := strings.Cut(read(t, f.dir, "lbsync.hcl"), `service "store"`)
 	write(t, f.dir, "lbsync.hcl", head)

@@ -141,16 +141,16 @@ func (h *installerHost) requireInstalls(want string) {
 	}
 }
 
-// TestInstaller runs one build on the record, the units and the handler file of the other. If it did
+// TestStoredInstaller runs one build on the record, the units and the handler file of the other. If it did
 // not recognise them, an upgrade of gossip would restart the application.
-func TestInstaller(t *testing.T) {
+func TestStoredInstaller(t *testing.T) {
 	requireSandbox(t)
-	bothWaysWith(t, "deploy", func(t *testing.T, writer, reader *build) {
+	storedSince(t, "0.5.0", func(t *testing.T, writer, reader *build) {
 		parallel(t, "run", func(t *testing.T) { tryInstaller(t, writer, reader, "-run=/var/lib/shop/install") })
 		parallel(t, "compose", func(t *testing.T) {
 			h := tryInstaller(t, writer, reader, "-check=/healthz", "-compose=/var/lib/shop/compose.yaml")
-			// Only the record says that an install has pulled v1 and v2.
-			same(t, "the images", "[bad v3 v4]", fmt.Sprint(matches(`shop:(\w+)`, h.files("var/lib/images"))))
+			// Only the record says that an install has pulled v1.
+			same(t, "the images", "[v2 v3 v4]", fmt.Sprint(matches(`shop:(\w+)`, h.files("var/lib/images"))))
 			same(t, "the file .env", "RELEASE=v4\n", read(t, h.dir, "var/lib/shop/.env"))
 		})
 	})
@@ -164,9 +164,6 @@ func tryInstaller(t *testing.T, writer, reader *build, options ...string) *insta
 	options = append(options, "-port=19004")
 	blank := h.files("etc")
 	setUp(options...).ok(t, `"changed": true`)
-	if !reader.since("0.6.0") { // a step of the downgrade in docs/upgrade-older.md
-		write(t, h.dir, handlerFile, strings.ReplaceAll(read(t, h.dir, handlerFile), "    redirects = \"local\"\n", ""))
-	}
 	same(t, "the socket", "[/"+shopSocket+"]", fmt.Sprint(matches(`ListenStream=(.*)`, read(t, h.dir, socketUnit))))
 	h.handle(writer, "v1").ok(t)
 	h.handle(writer, "v2").ok(t)
@@ -176,7 +173,6 @@ func tryInstaller(t *testing.T, writer, reader *build, options ...string) *insta
 	h.change(reader)
 	h.await("resolve -short shop.service", h.ip)
 	h.handle(reader, "v3").ok(t)
-	h.handle(writer, "v3").ok(t) // a handler that has started before the change
 	h.requireInstalls("v1 v2 v3")
 	// Tools that configure hosts repeat the command. Without options, it reads them from the unit.
 	setUp(options...).ok(t, `"changed": false`, `"release": "v3"`)
@@ -187,23 +183,50 @@ func tryInstaller(t *testing.T, writer, reader *build, options ...string) *insta
 	setUp("-reinstall", "-min-healthy=0").ok(t, `"installs": true`)
 	h.requireInstalls("v1 v2 v3 v4 v4")
 
-	// After half an install, the return to the last release must not be skipped.
-	h.installed.Store(writer)
-	if r := h.handle(reader, "bad"); r.code != 1 || !strings.Contains(r.stderr, "no such release") {
-		t.Errorf("want the error of the install from %v", r)
-	}
-	h.installed.Store(reader)
-	h.handle(reader, "v4").ok(t)
-	h.requireInstalls("v1 v2 v3 v4 v4 bad v4")
-
 	setUp("-remove").ok(t, `"changed": true`)
 	same(t, "the files without the service", blank, h.files("etc"))
 	return h
 }
 
+// After half an install, the return to the last release must not be skipped.
+func TestStoredHalfInstall(t *testing.T) {
+	requireSandbox(t)
+	storedSince(t, "0.5.0", func(t *testing.T, writer, reader *build) {
+		for name, option := range map[string]string{"run": "-run=/var/lib/shop/install", "compose": "-compose=/var/lib/shop/compose.yaml"} {
+			parallel(t, name, func(t *testing.T) {
+				h := newInstallerHost(t, writer)
+				h.cli("service", "init", "shop", "-port=19004", option).ok(t)
+				h.handle(writer, "v1").ok(t)
+				if r := h.handle(writer, "bad"); r.code != 1 || !strings.Contains(r.stderr, "no such release") {
+					t.Errorf("want the error of the install from %v", r)
+				}
+
+				h.change(reader)
+				h.handle(reader, "v1").ok(t)
+				h.requireInstalls("v1 bad v1")
+			})
+		}
+	})
+}
+
+// A handler that has started before a change of the package meets the installer of the other build.
+func TestMixedHandlerAndInstaller(t *testing.T) {
+	requireSandbox(t)
+	bothWays(t, func(t *testing.T, handler, installer *build) {
+		h := newInstallerHost(t, installer)
+		h.cli("service", "init", "shop", "-port=19004", "-run=/var/lib/shop/install").ok(t)
+		h.handle(handler, "v1").ok(t)
+		h.handle(handler, "v1").ok(t)
+		if r := h.handle(handler, "bad"); r.code != 1 || !strings.Contains(r.stderr, "no such release") {
+			t.Errorf("want the error of the install from %v", r)
+		}
+		h.requireInstalls("v1 bad")
+	})
+}
+
 func TestInstallerOutput(t *testing.T) {
 	requireSandbox(t)
-	guardLatest(t, "installer-output", func(t *testing.T, b *build) surface {
+	guard(t, "installer-output", func(t *testing.T, b *build) surface {
 		h := newInstallerHost(t, b)
 		s := script{file: "installer-output", dir: h.dir, env: []string{"GOSSIP_RPC_ADDR=" + h.rpc()}, wrapper: b.sandbox()}.run(t, b)
 		s.addSigned(h)

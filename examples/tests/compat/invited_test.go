@@ -64,29 +64,27 @@ func newInvitedFleet(t *testing.T, b *build) *fleet {
 // the changed host must enforce the tokens and the protection that the others had.
 func TestInvitedUpgrade(t *testing.T) {
 	t.Parallel()
-	for _, release := range releasesWith(t, "invite") {
-		for _, first := range []string{"founder first", "founder last"} {
-			parallel(t, release.name+","+first, func(t *testing.T) {
-				f := newInvitedFleet(t, release)
-				order, id := slices.Clone(f.hosts), f.hosts[0].storeID()
-				if first == "founder last" {
-					slices.Reverse(order)
-				}
-				all := []restrictions{order[0].restrict("first")}
-				for i, b := range []*build{tree, release, tree} {
-					for _, h := range order {
-						f.change(h, b)
-						same(t, "the ID of the store", id, h.storeID())
-						for _, r := range all {
-							r.require(h)
-						}
-						if h == order[0] {
-							all = append(all, h.restrict(fmt.Sprint("step", i)))
-						}
+	for _, first := range []string{"founder first", "founder last"} {
+		parallel(t, first, func(t *testing.T) {
+			f := newInvitedFleet(t, previous)
+			order, id := slices.Clone(f.hosts), f.hosts[0].storeID()
+			if first == "founder last" {
+				slices.Reverse(order)
+			}
+			all := []restrictions{order[0].restrict("first")}
+			for i, b := range []*build{tree, previous, tree} {
+				for _, h := range order {
+					f.change(h, b)
+					same(t, "the ID of the store", id, h.storeID())
+					for _, r := range all {
+						r.require(h)
+					}
+					if h == order[0] {
+						all = append(all, h.restrict(fmt.Sprint("step", i)))
 					}
 				}
-			})
-		}
+			}
+		})
 	}
 }
 
@@ -94,58 +92,72 @@ func TestInvitedUpgrade(t *testing.T) {
 // one host is upgraded.
 func TestInvitationDuringUpgrade(t *testing.T) {
 	t.Parallel()
-	for _, release := range releasesWith(t, "kv") {
-		parallel(t, release.name, func(t *testing.T) {
-			f := newFleet(t, release, object{"cluster": "prod", "encrypt_key": newKey()})
-			f.change(f.hosts[2], tree)
-			invited := f.hosts[2].invite("n4", tree)
-			f.hosts = append(f.hosts, invited)
-			f.check()
-			f.write(invited)
-			f.requireNothingSetAside()
-		})
-	}
+	f := newFleet(t, previous, object{"cluster": "prod", "encrypt_key": newKey()})
+	f.change(f.hosts[2], tree)
+	invited := f.hosts[2].invite("n4", tree)
+	f.hosts = append(f.hosts, invited)
+	f.check()
+	f.write(invited)
+	f.requireNothingSetAside()
 }
 
-// TestInvitations lets one build write each file and text of a set-up, and the other one use it.
-func TestInvitations(t *testing.T) {
-	bothWaysWith(t, "invite", func(t *testing.T, writer, reader *build) {
-		// The file "founder" lets the first agent found the cluster.
-		first := blankHost(t, "n1")
-		first.setUp(writer, "init", "prod").ok(t)
-		first.start(reader)
-		first.awaitReady()
-		first.setUp(reader, "init", "-format=json", "prod").ok(t, `"changed": false`)
-		second := first.invite("n2", writer)
-		f := fleetOf(t, first, second, second.invite("n3", reader))
+// Each build joins with an invitation of the other.
+func TestMixedInvitations(t *testing.T) {
+	bothWays(t, func(t *testing.T, one, other *build) {
+		first := found(t, "n1", "prod", one)
+		second := first.invite("n2", other)
+		fleetOf(t, first, second, second.invite("n3", one))
+	})
+}
+
+// The file "founder" lets the first agent found the cluster.
+func TestStoredFounder(t *testing.T) {
+	storedSince(t, "0.4.0", func(t *testing.T, writer, reader *build) {
+		h := blankHost(t, "n1")
+		h.setUp(writer, "init", "prod").ok(t)
+		h.start(reader)
+		h.awaitReady()
+		h.setUp(reader, "init", "-format=json", "prod").ok(t, `"changed": false`)
+	})
+}
+
+// TestStoredInvitations lets one build write each file and text of a set-up, and the other one use it.
+func TestStoredInvitations(t *testing.T) {
+	storedSince(t, "0.4.0", func(t *testing.T, writer, reader *build) {
+		first := found(t, "n1", "prod", writer)
+		f := fleetOf(t, first, first.invite("n2", writer))
+		id, invitation := first.storeID(), first.cli("invite").ok(t)
+		prepared := blankHost(t, "n3")
+		prepared.setUp(writer, "join", invitation).ok(t)
 
 		// The file "moved-to" lets the agent put its entries aside.
 		moved := found(t, "n4", "staging", writer)
 		moved.cli("kv", "put", keyPrefix+"staging", "text").ok(t)
 		moved.stop()
-		moved.setUp(writer, "join", "-move", first.cli("invite").ok(t)).ok(t)
-		moved.start(reader)
-		f.hosts = append(f.hosts, moved)
+		moved.setUp(writer, "join", "-move", invitation).ok(t)
+
+		// Hosts that have had the entries once need no founding after all were down.
+		changeAll(reader, f.hosts...)
+		f.check()
+		same(t, "the ID of the store", id, first.storeID())
+
+		late := blankHost(t, "n5")
+		late.setUp(reader, "join", invitation).ok(t)
+		for _, h := range []*host{prepared, moved, late} {
+			h.start(reader)
+			f.hosts = append(f.hosts, h)
+		}
 		f.check()
 		saved, err := filepath.Glob(moved.dir + "/data/*/entries-*.json")
 		if err != nil || len(saved) != 1 || !strings.Contains(read(t, saved[0]), keyPrefix+"staging") {
 			t.Errorf("want one file with the old entries, got %v, %v", saved, err)
 		}
-
-		// Hosts that have had the entries once need no founding after all were down.
-		for _, h := range f.hosts {
-			h.stop()
-		}
-		for _, h := range f.hosts {
-			h.start(reader)
-		}
-		f.check()
 	})
 }
 
 // An agent that has never had the entries of its cluster must still wait after a change of its build.
-func TestWaitingAgent(t *testing.T) {
-	bothWaysWith(t, "invite", func(t *testing.T, writer, reader *build) {
+func TestStoredWaitingAgent(t *testing.T) {
+	storedSince(t, "0.4.0", func(t *testing.T, writer, reader *build) {
 		h := blankHost(t, "n1")
 		invitation := h.client(writer, "invite", "-new=prod", "-seed", h.bind()).ok(t)
 		h.settings["invitation_file"] = write(t, h.dir, "invitation", invitation)
@@ -155,7 +167,7 @@ func TestWaitingAgent(t *testing.T) {
 				t.Errorf("%s has founded the cluster by itself: %v", b.name, r)
 			}
 		}
-		h.client(writer, "cluster", "found", "-format=json").ok(t, `"founded": true`)
+		h.cli("cluster", "found", "-format=json").ok(t, `"founded": true`)
 		h.cli("kv", "put", "app/a", "text").ok(t)
 	})
 }
@@ -189,35 +201,36 @@ func (r restrictions) require(h *host) {
 }
 
 // The agent is alone and is killed, so that only its file has them.
-func TestProtectionsAndClusterTokens(t *testing.T) {
-	bothWaysWith(t, "invite", func(t *testing.T, writer, reader *build) {
+func TestStoredProtectionsAndClusterTokens(t *testing.T) {
+	storedSince(t, "0.4.0", func(t *testing.T, writer, reader *build) {
 		h := found(t, "n1", "prod", writer)
 		r := h.restrict("deployer")
 		h.cli("kv", "protect", "protected/missing").ok(t)
 		h.cli("kv", "put", "-protect", "released", "v1").ok(t)
 		h.cli("kv", "unprotect", "released").ok(t)
-		view := func() string {
-			client := releaseOf(writer, reader)
-			return h.client(client, "token", "ls", "-format=json").ok(t, "deployer") +
-				h.client(client, "kv", "protect", "-list").ok(t, r.key, "protected/missing")
+		view := func() any {
+			return []any{
+				h.view("token ls -format=json", "deployer"),
+				h.view("kv protect -list -format=json", r.key, "protected/missing"),
+			}
 		}
-		before, export := view(), h.cli("kv", "export").ok(t)
+		before, entries, export := view(), h.view("kv export"), h.cli("kv", "export").ok(t)
 		h.kill()
 		h.start(reader)
 		h.awaitReady()
-		same(t, "the tokens and protected keys", before, view())
+		keeps(t, "the tokens and protected keys", before, view())
 		r.require(h)
 		h.cli("kv", "put", "released", "v2").ok(t)
 
 		empty := newCluster(t, nil, reader)[0]
 		empty.cli("kv", "import", write(t, empty.dir, "export", export)).ok(t)
-		same(t, "the imported export", export, empty.client(writer, "kv", "export").ok(t))
+		keeps(t, "the imported export", entries, empty.view("kv export"))
 	})
 }
 
-// TestBackups rebuilds a lost cluster from the backup of the other build.
-func TestBackups(t *testing.T) {
-	bothWaysWith(t, "backup", func(t *testing.T, writer, reader *build) {
+// TestStoredBackups rebuilds a lost cluster from the backup of the other build.
+func TestStoredBackups(t *testing.T) {
+	storedSince(t, "0.4.0", func(t *testing.T, writer, reader *build) {
 		lost := found(t, "n1", "prod", writer)
 		r := lost.restrict("deployer")
 		for _, line := range []string{
@@ -230,15 +243,17 @@ func TestBackups(t *testing.T) {
 		} {
 			lost.cli(strings.Fields(line)...).ok(t)
 		}
-		view := func(h *host) string {
-			client := releaseOf(writer, reader)
-			versions := ""
-			if client.has(t, "deploy") { // earlier releases restore entries with new versions
-				versions = h.client(client, "kv", "get", "-format=json", "flagged").ok(t, `"version"`)
+		view := func(h *host) any {
+			parts := object{
+				"store":   h.storeID(),
+				"entries": h.view("kv export", "flagged", "_failover/", "_external/"),
+				"tokens":  h.view("token ls -format=json", "deployer"),
+				"keys":    h.view("keys ls -format=json").(object)["keys"],
 			}
-			return h.storeID() + versions + h.client(client, "kv", "export").ok(t, "flagged", "_failover/", "_external/") +
-				h.client(client, "token", "ls", "-format=json").ok(t, "deployer") +
-				encode(t, decode[object](t, h.client(client, "keys", "ls", "-format=json").ok(t))["keys"])
+			if writer.since("0.5.0") { // earlier backups lack the versions of entries
+				parts["versions"] = h.view("kv get -format=json flagged", `"version"`)
+			}
+			return parts
 		}
 		file := filepath.Join(tempDir(t), "backup")
 		lost.cli("backup", file).ok(t)
@@ -251,13 +266,13 @@ func TestBackups(t *testing.T) {
 		h.start(reader)
 		h.cli("restore", "-found", "-yes", file).ok(t)
 		h.awaitReady()
-		same(t, "the cluster", before, view(h))
+		keeps(t, "the cluster", before, view(h))
 		r.require(h)
 
 		// Old invitations stay valid, and the next backup replaces the old one.
 		late := blankHost(t, "new-2")
-		late.setUp(writer, "join", "-seed", h.bind(), invitation).ok(t)
-		late.start(writer)
+		late.setUp(reader, "join", "-seed", h.bind(), invitation).ok(t)
+		late.start(reader)
 		late.awaitReady()
 		r.require(late)
 		h.cli("backup", file).ok(t)

@@ -19,7 +19,7 @@ type balancer struct {
 // newBalancer also starts an agent for each weight of the service store.
 func newBalancer(t *testing.T, agents *build, weights ...int) *balancer {
 	ip := newIP()
-	lb := &balancer{t, tempDir(t), ip + ":19004", newCluster(t, nil, slices.Repeat([]*build{agents}, len(weights))...)}
+	lb := &balancer{t, tempDir(t), ip + ":19004", newCluster(t, peerMemory(agents), slices.Repeat([]*build{agents}, len(weights))...)}
 	for i, weight := range weights {
 		tag := fmt.Sprint("svc:store=19006,w=", weight)
 		lb.hosts[i].cli("tags", "-set", tag).ok(t)
@@ -49,7 +49,7 @@ func (lb *balancer) configure(ip, agent string) {
 	}
 }
 
-// delayTwemproxyFor works around a fault of 0.1.0. It restarts twemproxy as a second begins, and requires
+// delayTwemproxyFor lets 0.1.0 write its state. It restarts twemproxy as a second begins, and requires
 // that second from twemproxy, whose clock is some ticks late. Later versions get no such help.
 func (lb *balancer) delayTwemproxyFor(b *build) {
 	seconds := "0.03"

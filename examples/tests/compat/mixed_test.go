@@ -7,6 +7,13 @@ import (
 	"testing"
 )
 
+// bothWays runs a test as an upgrade from the last release, and as a rollback to it.
+func bothWays(t *testing.T, test func(t *testing.T, writer, reader *build)) {
+	t.Parallel()
+	parallel(t, "from "+previous.name, func(t *testing.T) { test(t, previous, tree) })
+	parallel(t, "back to "+previous.name, func(t *testing.T) { test(t, tree, previous) })
+}
+
 func parallel(t *testing.T, name string, test func(*testing.T)) {
 	t.Run(name, func(t *testing.T) {
 		t.Parallel()
@@ -14,40 +21,29 @@ func parallel(t *testing.T, name string, test func(*testing.T)) {
 	})
 }
 
-// TestMixedClients tries every mix of a release and the tree as client, its agent, and the member on
-// which a handler fails.
+// TestMixedClients tries every mix of the last release and the tree as client, its agent, and the
+// member on which a handler fails.
 func TestMixedClients(t *testing.T) {
 	t.Parallel()
-	for _, release := range releases {
-		pair := []*build{release, tree}
-		for i := range 4 {
-			agent, member := pair[i/2], pair[i%2]
-			for _, client := range pair {
-				if client == agent && agent == member {
-					continue
-				}
-				parallel(t, fmt.Sprintf("client=%s,agent=%s,member=%s", client.name, agent.name, member.name), func(t *testing.T) {
-					hosts := newCluster(t, nil, agent, member)
-					tryCommands(t, client, hosts[0], hosts[1])
-					tryProvider(t, client, hosts[0])
-				})
+	pair := []*build{previous, tree}
+	for i := range 4 {
+		agent, member := pair[i/2], pair[i%2]
+		for _, client := range pair {
+			if client == agent && agent == member {
+				continue
 			}
+			parallel(t, fmt.Sprintf("client=%s,agent=%s,member=%s", client.name, agent.name, member.name), func(t *testing.T) {
+				hosts := newCluster(t, nil, agent, member)
+				tryCommands(t, client, hosts[0], hosts[1])
+				tryProvider(t, client, hosts[0])
+			})
 		}
 	}
 }
 
-// TestMembersShowNumbers requires the number of each release that reports its version.
 func TestMembersShowNumbers(t *testing.T) {
 	t.Parallel()
-	for _, release := range releases {
-		want := "v" + release.name
-		if release.name == "0.1.0" || release.name == "0.2.0" {
-			want = "earlier"
-		}
-		parallel(t, release.name, func(t *testing.T) {
-			newCluster(t, nil, tree, release)[0].await("members -detailed -name=n2", "Agent: "+want)
-		})
-	}
+	newCluster(t, nil, tree, previous)[0].await("members -detailed -name=n2", "Agent: v"+previous.name)
 }
 
 // deploy sends an event, and requires the true result of each host. The handler fails on the host
@@ -87,45 +83,15 @@ func tryCommands(t *testing.T, client *build, h, peer *host) {
 	cli("keys -install " + key).ok(t)
 	cli("keys -list").ok(t, key)
 
-	if !client.has(t, "kv") {
-		return
-	}
-	if !h.build.has(t, "kv") {
-		for _, line := range []string{"kv put app/a text", "service register -name api -port 19005"} {
-			if r := cli(line); r.code == 0 {
-				t.Errorf("the agent cannot do this, but: %v", r)
-			}
-		}
-		return
-	}
 	cli("service register -name api -port 19005").ok(t)
 	cli("service ls").ok(t, "api")
-	if peer.build.has(t, "kv") {
-		cli("kv put -wait=50s app/a text").ok(t, peer.name)
-		peer.client(client, "kv", "get", "app/a").ok(t, "text")
-		if r := cli("kv put -wait=2s bad/a text"); r.code != 1 || !strings.Contains(r.stdout, peer.name) {
-			t.Errorf("the entry handler of n2 failed, but: %v", r)
-		}
+	cli("kv put -wait=50s app/a text").ok(t, peer.name)
+	peer.client(client, "kv", "get", "app/a").ok(t, "text")
+	if r := cli("kv put -wait=2s bad/a text"); r.code != 1 || !strings.Contains(r.stdout, peer.name) {
+		t.Errorf("the entry handler of n2 failed, but: %v", r)
 	}
-	if client.protects(t) {
-		tryProtection(t, cli, h, peer)
-	}
-}
-
-func (b *build) protects(t *testing.T) bool { return b == tree || b.help(t)["gossip kv protect"] != "" }
-
-// tryProtection requires an error or a warning if an agent does not enforce the mark.
-func tryProtection(t *testing.T, cli func(string) result, h, peer *host) {
-	r := cli("kv put -protect release/a v1")
-	if !h.build.protects(t) {
-		if r.code == 0 || cli("kv get release/a").code == 0 {
-			t.Errorf("the agent cannot protect a key, but has written it: %v", r)
-		}
-		return
-	}
-	ignores := peer.build.has(t, "kv") && !peer.build.protects(t)
-	if r.code != 0 || strings.Contains(r.stderr, "upgrade "+peer.name) != ignores {
-		t.Errorf("want success, and a warning only if %s accepts writes of the key: %v", peer.name, r)
+	if r := cli("kv put -protect release/a v1"); r.code != 0 || strings.Contains(r.stderr, peer.name) {
+		t.Errorf("want success without a warning about %s from %v", peer.name, r)
 	}
 }
 
@@ -139,18 +105,17 @@ func tryProvider(t *testing.T, client *build, h *host) {
 
 func TestUpgradeAndRollback(t *testing.T) {
 	t.Parallel()
-	for _, release := range releases {
-		parallel(t, release.name, func(t *testing.T) {
-			r := &rollout{t: t, hosts: newCluster(t, peerMemory(t, release), release, release, release), registered: map[*host]bool{}}
-			r.exercise(r.hosts[0])
-			for _, b := range []*build{tree, release} {
-				for _, h := range r.hosts {
-					t.Logf("%s changes to %s", h.name, b.name)
-					h.start(b)
-					r.exercise(h)
-				}
-			}
-		})
+	r := &rollout{t: t, hosts: newCluster(t, nil, previous, previous, previous)}
+	for _, h := range r.hosts {
+		h.register("api")
+	}
+	r.exercise(r.hosts[0])
+	for _, b := range []*build{tree, previous} {
+		for _, h := range r.hosts {
+			t.Logf("%s changes to %s", h.name, b.name)
+			h.start(b)
+			r.exercise(h)
+		}
 	}
 }
 
@@ -158,32 +123,17 @@ func TestUpgradeAndRollback(t *testing.T) {
 // release before the ID of the store.
 func TestMixedValues(t *testing.T) {
 	t.Parallel()
-	for _, release := range releases {
-		if !release.has(t, "kv") {
-			continue
-		}
-		parallel(t, release.name, func(t *testing.T) {
-			hosts := newCluster(t, nil, tree, release, tree)
-			for _, size := range []int{504, 505, 1024, 4096} {
-				for _, writer := range hosts[:2] {
-					key, value := fmt.Sprintf("app/%s/%d", writer.name, size), strings.Repeat("v", size)
-					writer.cli("kv", "put", key, value).ok(t)
-					for _, h := range hosts {
-						h.await("kv get "+key, value)
-					}
-				}
+	hosts := newCluster(t, nil, tree, previous, tree)
+	for _, size := range []int{504, 505, 1024, 4096} {
+		for _, writer := range hosts[:2] {
+			key, value := fmt.Sprintf("app/%s/%d", writer.name, size), strings.Repeat("v", size)
+			writer.cli("kv", "put", key, value).ok(t)
+			for _, h := range hosts {
+				h.await("kv get "+key, value)
 			}
-			hosts[1].await("kv verify", "3 of 3")
-		})
+		}
 	}
-}
-
-// peerMemory returns the settings with which all these builds remember their peers.
-func peerMemory(t *testing.T, list ...*build) object {
-	if slices.ContainsFunc(list, func(b *build) bool { return !b.has(t, "-data-dir") }) {
-		return object{"snapshot_path": "snapshot"}
-	}
-	return nil
+	hosts[1].await("kv verify", "3 of 3")
 }
 
 // rollout is a cluster, and all that clients have done to it.
@@ -191,7 +141,6 @@ type rollout struct {
 	t            *testing.T
 	hosts        []*host
 	events, keys []string
-	registered   map[*host]bool
 }
 
 // exercise uses the cluster after a host has changed, and checks that nothing earlier is lost.
@@ -206,37 +155,27 @@ func (r *rollout) exercise(changed *host) {
 		deploy(t, h.build, h, r.hosts, payload)
 		r.events = append(r.events, payload)
 	}
-	var stores []*host // those with entries and registered services
 	for _, h := range r.hosts {
 		if got := strings.Fields(read(t, h.dir, "events")); !slices.Equal(got, r.events) {
 			t.Fatalf("%s handled the events %v, want %v", h.name, got, r.events)
 		}
-		if h.build.has(t, "kv") {
-			stores = append(stores, h)
-		}
 	}
-	for _, h := range stores {
+	for _, h := range r.hosts {
 		key := fmt.Sprintf("app/%02d", len(r.keys))
 		h.cli("kv", "put", key, "value of "+key).ok(t)
 		r.keys = append(r.keys, key)
-		if !r.registered[h] {
-			h.register("api")
-			r.registered[h] = true
-		}
 	}
-	for _, h := range stores {
+	for _, h := range r.hosts {
 		h.await("kv ls app/", r.keys...)
-		for _, key := range r.keys[len(r.keys)-len(stores):] {
+		for _, key := range r.keys[len(r.keys)-len(r.hosts):] {
 			h.cli("kv", "get", key).ok(t, "value of "+key)
 		}
 	}
-	awaitInstances(t, stores, stores)
-	if slices.Contains(stores, changed) {
-		changed.cli("service", "check", "service:api", "critical").ok(t)
-		awaitInstances(t, stores, slices.DeleteFunc(slices.Clone(stores), func(h *host) bool { return h == changed }))
-		changed.cli("service", "check", "service:api", "passing").ok(t)
-		awaitInstances(t, stores, stores)
-	}
+	awaitInstances(t, r.hosts, r.hosts)
+	changed.cli("service", "check", "service:api", "critical").ok(t)
+	awaitInstances(t, r.hosts, slices.DeleteFunc(slices.Clone(r.hosts), func(h *host) bool { return h == changed }))
+	changed.cli("service", "check", "service:api", "passing").ok(t)
+	awaitInstances(t, r.hosts, r.hosts)
 }
 
 // awaitInstances waits until the DNS of each reader lists exactly these instances of the service api.
@@ -256,4 +195,60 @@ func awaitInstances(t *testing.T, readers, instances []*host) {
 			return nil
 		})
 	}
+}
+
+// The driver and the member of a rollout need not have the same build.
+func TestMixedRollout(t *testing.T) {
+	bothWays(t, func(t *testing.T, driver, member *build) {
+		hosts := newCluster(t, nil, driver, member)
+		h := hosts[0]
+		h.cli("kv", "put", "-wait=50s", "app/a", "v1").ok(t)
+		h.cli("rollout", "start", "app/a", "v2", "-service=web", "-drain=0s", "-watch=0s").ok(t)
+		hosts[1].await("kv get app/a", "v2")
+
+		// A member that the driver cannot ask is skipped, and gets the value too.
+		status := decode[struct{ Members []struct{ Phase string } }](t, h.cli("rollout", "status", "-format=json", "app/a").ok(t))
+		same(t, "the phases of the members", "[{updated} {updated}]", fmt.Sprint(status.Members))
+	})
+}
+
+func TestMixedDeploy(t *testing.T) {
+	bothWays(t, func(t *testing.T, one, other *build) {
+		hosts := newCluster(t, nil, one, other)
+		h, peer := hosts[0], hosts[1]
+		addShop(hosts...)
+		h.deploy(other, "v1").ok(t, "shop runs v1 on 2 hosts")
+		peer.deploy(other, "v2").ok(t, "shop runs v2 on 2 hosts")
+		h.cli("deploy", "-undo", "shop").ok(t, "shop runs v1 on 2 hosts")
+		same(t, "the installs of n2", "v1\nv2\nv1\n", read(t, peer.dir, "installs"))
+
+		// After an upgrade of the package, the new program can meet the old agent at a shutdown.
+		peer.client(one, "service", "pre-stop").ok(t)
+		h.await("service ls -all shop", "drain")
+	})
+}
+
+// The entry of a load balancer says whether it reports problems, and which failover rules it ignores.
+func TestBalancerEntries(t *testing.T) {
+	bothWays(t, func(t *testing.T, writer, reader *build) {
+		lb := newBalancer(t, writer, 1)
+		lb.start(reader)
+		lb.hosts[0].cli("failover", "set", "web", "-to=us").ok(t)
+		h := lb.hosts[0].add("n2", reader)
+		awaitPage(t, "http://"+h.http()+"/v1/gossip/balancers?service=web", `"reports":true`, "ignores the failover rule")
+	})
+}
+
+// The entry of an instance says that the shutdown of its host drains it, so that a cache keeps its keys.
+func TestDrainOfAShutdown(t *testing.T) {
+	bothWays(t, func(t *testing.T, writer, reader *build) {
+		hosts := newCluster(t, nil, writer, reader)
+		for _, h := range hosts {
+			h.register("cache")
+		}
+		hosts[0].await("resolve -short cache.service", hosts[0].ip, hosts[1].ip)
+
+		hosts[0].cli("service", "pre-stop").ok(t)
+		hosts[1].await("service ls -all -format=json cache", `"shutting_down": true`)
+	})
 }

@@ -96,8 +96,7 @@ func (c script) run(t *testing.T, b *build) surface {
 		}
 		_, comment, _ := strings.Cut(line, " # ")
 		marked := func(word string) bool { return slices.Contains(matches(`(\w+)`, comment), word) }
-		// " | " and ", " separate the cells and the names of an exception.
-		name := "(" + strings.NewReplacer(" | ", "|", ", ", " ").Replace(line) + ")"
+		name := "(" + line + ")"
 		if s[name+" exit code"] != "" {
 			t.Fatalf("testdata/%s repeats %s; add a comment to it", c.file, line)
 		}
@@ -129,8 +128,8 @@ func (c script) run(t *testing.T, b *build) surface {
 }
 
 func TestOutput(t *testing.T) {
-	guardLatest(t, "output", func(t *testing.T, b *build) surface {
-		hosts := populated(t, b, acceptTokens(t, b))
+	guard(t, "output", func(t *testing.T, b *build) surface {
+		hosts := populated(t, b, acceptTokens)
 		h := hosts[0]
 		write(t, h.dir, "import.json", `[{"key": "imported", "value": "eA=="}]`)
 		return script{
@@ -154,7 +153,7 @@ func TestOutput(t *testing.T) {
 }
 
 func TestLbsyncOutput(t *testing.T) {
-	guardLatest(t, "lbsync-output", func(t *testing.T, b *build) surface {
+	guard(t, "lbsync-output", func(t *testing.T, b *build) surface {
 		lb := newBalancer(t, b, 1, 2)
 		var stop func()
 		return script{

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// savedService has the parts of a file service-*.json that version 0.7.0 has added.
+// savedService has the roles in a file service-*.json.
 type savedService struct {
 	Roles struct {
 		Primary  struct{ Member string }
@@ -46,8 +46,8 @@ func (lb *balancer) awaitRoles(primary, former string) {
 
 // The primary changes while gossip-lbsync is stopped. Only the saved roles then show which server
 // was replaced, and must lose its sessions.
-func TestLbsyncRoles(t *testing.T) {
-	bothWaysSince(t, "0.7.0", func(t *testing.T, writer, reader *build) {
+func TestStoredLbsyncRoles(t *testing.T) {
+	storedSince(t, "0.7.0", func(t *testing.T, writer, reader *build) {
 		lb := newBalancer(t, writer, 1, 1, 1)
 		settings := strings.Replace(read(t, lb.dir, "lbsync.hcl"), "probation = false", "probation = false\nmode = \"tcp\"", 1)
 		write(t, lb.dir, "lbsync.hcl", settings)
@@ -72,7 +72,10 @@ func TestLbsyncRoles(t *testing.T) {
 		for i, step := range []struct {
 			build  *build
 			former string
-		}{{writer, ""}, {reader, "n1"}, {writer, "n1 n2"}} {
+		}{{writer, ""}, {writer, "n1"}, {reader, "n1 n2"}} {
+			if step.build == reader {
+				changeAll(reader, lb.hosts...)
+			}
 			promote(lb.hosts[i])
 			stop := lb.start(step.build)
 			lb.awaitRoles(lb.hosts[i].name, step.former)
@@ -82,8 +85,8 @@ func TestLbsyncRoles(t *testing.T) {
 }
 
 // A critical Redis keeps its place on the ring, or its keys would move.
-func TestInterruptedCache(t *testing.T) {
-	bothWaysSince(t, "0.7.0", func(t *testing.T, writer, reader *build) {
+func TestStoredInterruptedCache(t *testing.T) {
+	storedSince(t, "0.7.0", func(t *testing.T, writer, reader *build) {
 		lb := newBalancer(t, writer, 1, 1)
 		h := lb.hosts[0]
 		h.cli("tags", "-delete=svc:store").ok(t)
@@ -96,6 +99,7 @@ func TestInterruptedCache(t *testing.T) {
 		lb.awaitState("store", interrupted)
 		stop()
 
+		changeAll(reader, lb.hosts...)
 		lb.cli(reader, "once").ok(t)
 		lb.awaitState("store", interrupted)
 		same(t, "the ring", before, ring(t, read(t, lb.dir, "pools.yml")))
@@ -104,15 +108,15 @@ func TestInterruptedCache(t *testing.T) {
 
 // The entry of a load balancer has its rings. gossip-lbsync is stopped, so only the agent's file
 // says when a drain moves the keys of a cache.
-func TestAnnouncedRings(t *testing.T) {
-	bothWaysSince(t, "0.8.0", func(t *testing.T, writer, reader *build) {
+func TestStoredAnnouncedRings(t *testing.T) {
+	storedSince(t, "0.8.0", func(t *testing.T, writer, reader *build) {
 		lb := newBalancer(t, writer, 1)
 		h := lb.hosts[0]
 		h.cli("tags", "-delete=svc:store").ok(t)
 		h.register("store")
 		const show, want = "service show -format=json store", `"keys_move_after_seconds": 120`
 
-		stop := lb.start(reader)
+		stop := lb.start(writer)
 		h.await(show, want)
 		stop()
 

@@ -1,6 +1,7 @@
 package compat
 
 import (
+	"fmt"
 	"go/constant"
 	"go/types"
 	"maps"
@@ -63,7 +64,7 @@ func (h *host) mustCall(name string, body object) (next func() object) {
 
 // constants returns the values of the constants of package api whose names have a prefix.
 func (b *build) constants(t *testing.T, prefix string) (values []string) {
-	scope := b.public(t)["agent/api"].Scope()
+	scope := b.stable(t)["agent/api"].Scope()
 	for _, name := range scope.Names() {
 		if c, ok := scope.Lookup(name).(*types.Const); ok && strings.HasPrefix(name, prefix) {
 			values = append(values, constant.StringVal(c.Val()))
@@ -84,22 +85,16 @@ func TestRPC(t *testing.T) {
 			commands = append(commands, b.constants(t, "Command")...)
 			filters = append(filters, b.constants(t, "Filter")...)
 		}
-		hosts, s := populated(t, b, acceptTokens(t, b)), surface{}
+		hosts, s := populated(t, b, acceptTokens), surface{}
 		h := hosts[0]
 		s.addAnswers(h, hosts[1])
-		if b.has(t, "deploy") {
-			s.addDeploy(h, hosts[1])
-			s.addReport(hosts[1])
-		}
-		if b.since("0.6.0") {
-			h.addUnusedRelease()
-			s.addAnswer(h, "x-gossip-deploy-retire", object{"Service": "unused"})
-			s.addRates(hosts[1])
-		}
-		if b.since("0.8.0") {
-			s.addRing(hosts[1])
-			s.addForced(h)
-		}
+		s.addDeploy(h, hosts[1])
+		s.addReport(hosts[1])
+		h.addUnusedRelease()
+		s.addAnswer(h, "x-gossip-deploy-retire", object{"Service": "unused"})
+		s.addRates(hosts[1])
+		s.addRing(hosts[1])
+		s.addForced(h)
 		for filter, cause := range map[string]string{
 			"user:a": "event -coalesce=false a x", "query:a": "query -timeout=1s a x",
 			"member-update": "tags -set a=1", "x-gossip-revision": "tags -set a=2",
@@ -111,10 +106,8 @@ func TestRPC(t *testing.T) {
 			}
 		}
 		s.addUpdate(h)
-		if b.has(t, "cluster") {
-			s.addConflict(h)
-			s.addAnswer(h, "x-gossip-balancer-forget", object{"Node": h.name})
-		}
+		s.addConflict(h)
+		s.addAnswer(h, "x-gossip-balancer-forget", object{"Node": h.name})
 		for _, filter := range filters {
 			if failure, _ := h.call("stream", object{"Type": filter}); failure == "" {
 				s["filter "+filter] = present
@@ -179,7 +172,7 @@ func (s surface) addAnswers(h, peer *host) {
 func (s surface) addAnswer(h *host, name string, request object) {
 	if failure, next := h.call(name, request); failure == "" {
 		s.addValue("answer "+name, next())
-	} else if failure != "Unsupported command" {
+	} else if failure != "Unsupported command" || h.build != tree {
 		h.t.Errorf("RPC %s: %s", name, failure)
 	}
 }
@@ -253,16 +246,15 @@ func (s surface) addConflict(h *host) {
 
 // addUpdate adds the records of an update of a service, and the question to its load balancer.
 func (s surface) addUpdate(h *host) {
-	failure, question := h.call("x-gossip-balancer", object{"Name": "edge", "Services": []string{"api"}})
-	if failure == "Unsupported command" {
-		return
-	}
-	refusal, record := h.call("x-gossip-service-update", object{"Service": "api", "MinHealthy": 1})
-	if failure+refusal != "" {
-		h.t.Fatalf("RPC of an update: %s %s", failure, refusal)
-	}
+	question := h.mustCall("x-gossip-balancer", object{"Name": "edge", "Services": []string{"api"}})
+	record := h.mustCall("x-gossip-service-update", object{"Service": "api", "MinHealthy": 1})
 	question() // the header
 	asked := question()
+	s["x-gossip-balancer without Reports gets Report"] = fmt.Sprint(asked["Report"] == true)
+	for asked["Report"] == true {
+		question() // the header
+		asked = question()
+	}
 	s.addValue("record x-gossip-balancer", asked)
 	if failure, _ := h.call("x-gossip-balancer-answer", object{"Name": "edge", "ID": asked["ID"], "Done": true}); failure != "" {
 		h.t.Fatalf("RPC x-gossip-balancer-answer: %s", failure)

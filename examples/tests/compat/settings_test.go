@@ -73,7 +73,7 @@ func (s surface) trySamples(t *testing.T, b *build, file string, try func(path [
 	}
 }
 
-// requireSamples fails if a release documents a setting for which it accepted no sample.
+// requireSamples fails if the release documents a setting for which it accepted no sample.
 func (s surface) requireSamples(t *testing.T, rows [][]string, column int) {
 	names := slices.Collect(maps.Keys(s))
 	for _, row := range rows {
@@ -106,9 +106,6 @@ func TestAgentSettings(t *testing.T) {
 		dir := tempDir(t)
 		writeCredentials(t, dir)
 		check := []string{"agent", "-check", "-bind", nowhere, "-data-dir", dir}
-		if !b.has(t, "-check") {
-			check = []string{"dns", "export", "-members-file", own("testdata", "members.json")}
-		}
 		try := func(path []string, values object) result {
 			config := object{}
 			if len(path) > 0 && path[0] == "service" {
@@ -117,32 +114,26 @@ func TestAgentSettings(t *testing.T) {
 			file := write(t, dir, "agent.json", encode(t, merge(config, path, values)))
 			return b.run(t, dir, gossip, append(check, "-config-file", file)...)
 		}
-		listed := map[string]string{}
 		if b != tree {
 			for _, row := range b.documented(t, "| key | flag | type |") {
 				for _, key := range matches(quotedName, row[0]) {
-					listed[key] = strings.Fields(row[2])[0]
+					known[key] = strings.Fields(row[2])[0]
 				}
 			}
 		}
-		maps.Copy(known, listed)
 		s := surface{}
 		for key, kind := range known {
 			path := strings.Split(key, ".")
 			if r := try(path[:len(path)-1], object{path[len(path)-1]: empty[kind]}); r.code == 0 {
 				s[key] = kind
-			} else if listed[key] != "" {
+			} else if b != tree {
 				t.Errorf("the release rejects its own setting %s: %v", key, r)
 			}
 		}
-		if b.has(t, "service") {
-			s.trySamples(t, b, "definitions", try)
-			if b != tree {
-				s.requireSamples(t, b.documented(t, "| field | default |"), 0)
-			}
-			if b != tree && b.has(t, "sites") {
-				s.requireSamples(t, b.documented(t, "| key in `site` |"), 0)
-			}
+		s.trySamples(t, b, "definitions", try)
+		if b != tree {
+			s.requireSamples(t, b.documented(t, "| field | default |"), 0)
+			s.requireSamples(t, b.documented(t, "| key in `site` |"), 0)
 		}
 		return s
 	})

@@ -24,10 +24,10 @@ func (h *installerHost) newKeys(b *build) {
 	h.client(b, "service", "keygen", "shop").ok(h.t)
 }
 
-// TestSignedReleases runs one build on the keys, the releases and the installer's files of the other.
-func TestSignedReleases(t *testing.T) {
+// TestStoredSignedReleases runs one build on the keys, the releases and the installer's files of the other.
+func TestStoredSignedReleases(t *testing.T) {
 	requireSandbox(t)
-	bothWaysSince(t, "0.6.0", func(t *testing.T, writer, reader *build) {
+	storedSince(t, "0.6.0", func(t *testing.T, writer, reader *build) {
 		parallel(t, "compose", func(t *testing.T) {
 			trySigned(t, writer, reader, "var/lib/shop", "-compose=/var/lib/shop/compose.yaml")
 		})
@@ -71,8 +71,8 @@ func trySigned(t *testing.T, writer, reader *build, folder, options string) {
 	h.cli("deploy", "shop", "-undo").ok(t)
 	has("one", "v1")
 
-	// The writer decrypts the log of the reader.
-	if r := h.deploy(writer, "bad", h.signed("three")...); r.code != 1 || !strings.Contains(r.stdout+r.stderr, "no such release") {
+	// A failed deploy returns to the stored files.
+	if r := h.deploy(reader, "bad", h.signed("three")...); r.code != 1 || !strings.Contains(r.stdout+r.stderr, "no such release") {
 		t.Errorf("want the error of the install from %v", r)
 	}
 	has("one", "bad v1")
@@ -84,10 +84,25 @@ func trySigned(t *testing.T, writer, reader *build, folder, options string) {
 	has("of the host", "v3")
 }
 
-// The ID of the files is in the state. With another one, an upgrade of the provider would deploy.
-func TestTerraformSignedRelease(t *testing.T) {
+// A host decrypts the files that a client of the other build has signed, and that client its log.
+func TestMixedSignedDeploy(t *testing.T) {
 	requireSandbox(t)
-	bothWaysSince(t, "0.6.0", func(t *testing.T, writer, reader *build) {
+	bothWays(t, func(t *testing.T, client, installer *build) {
+		h := newInstallerHost(t, installer)
+		must(t, os.Mkdir(h.dir+"/etc/shop", 0o755))
+		h.cli("service", "init", "shop", "-port=19004", "-dir=/etc/shop", "-run=/var/lib/shop/install", "-key-file=shop.host-key").ok(t)
+		h.deploy(client, "v1", h.signed("one")...).ok(t)
+		if r := h.deploy(client, "bad", h.signed("two")...); r.code != 1 || !strings.Contains(r.stdout+r.stderr, "no such release") {
+			t.Errorf("want the error of the install from %v", r)
+		}
+		same(t, "the password", "one", read(t, h.dir, "etc/shop/password"))
+	})
+}
+
+// The ID of the files is in the state. With another one, an upgrade of the provider would deploy.
+func TestStoredTerraformSignedRelease(t *testing.T) {
+	requireSandbox(t)
+	storedSince(t, "0.6.0", func(t *testing.T, writer, reader *build) {
 		h := newInstallerHost(t, writer)
 		must(t, os.Mkdir(h.dir+"/etc/shop", 0o755))
 		h.cli("service", "init", "shop", "-port=19004", "-dir=/etc/shop", "-run=/var/lib/shop/install", "-key-file=shop.host-key").ok(t)
@@ -95,6 +110,9 @@ func TestTerraformSignedRelease(t *testing.T) {
 		write(t, dir, "terraform.tfvars.json", encode(t, object{"dir": h.dir + "/files", "key": h.dir + "/shop.deploy-key"}))
 		h.signed("one")
 		writer.terraform(t, dir, "apply", "-auto-approve").ok(t)
+
+		h.change(reader)
+		h.await("resolve -short shop.service", h.ip)
 		reader.terraform(t, dir, "plan", "-detailed-exitcode").ok(t, "No changes")
 		h.signed("two")
 		reader.terraform(t, dir, "apply", "-auto-approve").ok(t, "1 changed")

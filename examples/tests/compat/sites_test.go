@@ -5,7 +5,7 @@ import "testing"
 // TestMixedSites: a gateway follows a site of another build, and a member of that build uses the
 // copy, the failover rule and the external service that the gateway has written.
 func TestMixedSites(t *testing.T) {
-	bothWaysWith(t, "sites", func(t *testing.T, writer, reader *build) {
+	bothWays(t, func(t *testing.T, writer, reader *build) {
 		hosts := newCluster(t, nil, writer, reader)
 		remote := hosts[0].follow("us", reader)
 		remote.register("api")

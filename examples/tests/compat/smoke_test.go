@@ -6,29 +6,27 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
 )
 
-// TestSmokeAndUnits runs one build on the smoke test and the units that the other has set up.
-func TestSmokeAndUnits(t *testing.T) {
+// TestStoredSmokeTest runs one build on the smoke test that the other has set up.
+func TestStoredSmokeTest(t *testing.T) {
 	requireSandbox(t)
-	bothWaysSince(t, "0.8.0", func(t *testing.T, writer, reader *build) {
+	storedSince(t, "0.8.0", func(t *testing.T, writer, reader *build) {
 		h := newInstallerHost(t, writer)
 		var requested sync.Map
 		h.servePages(func(_ http.ResponseWriter, r *http.Request) { requested.Store(r.RequestURI, true) })
-		setUp := func(options string) result {
-			return h.cli(strings.Fields("service init shop -format=json " + options)...)
-		}
 		const options = "-port=19005 -check=/health -run=/var/lib/shop/install -smoke=/ -smoke=/a?b=%20"
-		setUp(options).ok(t)
+		h.setUpShop(options).ok(t)
 
 		h.change(reader)
 		h.await("resolve -short shop.service", h.ip)
-		setUp(options).ok(t, `"changed": false`)
-		setUp("").ok(t, `"changed": false`)
+		h.setUpShop(options).ok(t, `"changed": false`)
+		h.setUpShop("").ok(t, `"changed": false`)
 		requested.Clear()
 		h.deploy(reader, "v1").ok(t)
 		for _, path := range []string{"/", "/a?b=%20"} {
@@ -36,19 +34,33 @@ func TestSmokeAndUnits(t *testing.T) {
 				t.Errorf("the deploy has not requested %s", path)
 			}
 		}
+	})
+}
+
+// setUpShop runs 'service init'.
+func (h *installerHost) setUpShop(options string) result {
+	h.t.Helper()
+	return h.cli(strings.Fields("service init shop -format=json " + options)...)
+}
+
+func TestStoredUnits(t *testing.T) {
+	requireSandbox(t)
+	storedSince(t, "0.8.0", func(t *testing.T, writer, reader *build) {
+		h := newInstallerHost(t, writer)
+		const options = "-port=19004 -run=/var/lib/shop/install"
+		h.setUpShop(options).ok(t)
+		h.deploy(writer, "v1").ok(t)
 
 		// The sandbox restarts no unit, which would fail a deploy. So only the handler installs.
 		const withUnits = options + " -unit=jobs -unit=shop"
-		h.change(writer)
-		h.await("resolve -short shop.service", h.ip)
-		setUp(withUnits).ok(t, `"changed": true`, `"installs": false`)
+		h.setUpShop(withUnits).ok(t, `"changed": true`, `"installs": false`)
 		h.handle(writer, "v2").ok(t)
 		h.handle(writer, "v1").ok(t)
 
 		h.change(reader)
 		h.await("resolve -short shop.service", h.ip)
-		setUp(withUnits).ok(t, `"changed": false`)
-		setUp("").ok(t, `"changed": false`)
+		h.setUpShop(withUnits).ok(t, `"changed": false`)
+		h.setUpShop("").ok(t, `"changed": false`)
 		h.handle(reader, "v1").ok(t)
 		h.requireInstalls("v1 v2 v1")
 
@@ -59,45 +71,64 @@ func TestSmokeAndUnits(t *testing.T) {
 
 // A host changes its build between its install and its smoke test. Only its report then says that
 // the page has passed before, so that -force overrides the guard smoke.
-func TestForcedDeploy(t *testing.T) {
-	bothWaysSince(t, "0.8.0", func(t *testing.T, writer, reader *build) {
-		hosts := newCluster(t, nil, writer, writer)
-		driver, member := hosts[0], hosts[1]
-		var starting atomic.Bool // v2 also fails its check
-		starting.Store(true)
-		member.addShopWithPages(func(release, path string) bool {
-			return release == "v2" && (path == smokePath || starting.Load())
-		})
-		driver.await("resolve -short shop.service", member.ip)
-		driver.deploy(writer, "v1").ok(t)
-
-		deploying, _ := daemon(t, driver.dir, writer.path(gossip),
-			"deploy", "shop", "v2", "-force", "-drain=0s", "-watch=0s", "-rpc-addr", driver.rpc())
-		member.await("rollout status -format=json "+shopKey, `"phase": "verifying"`)
-		member.start(reader)
-		starting.Store(false)
-		<-deploying.Done()
-
-		// The next deploy replaces the reports, so only the plan and the progress remain.
-		driver.deploy(writer, "v3").ok(t)
-		view := func() string {
-			text := driver.client(releaseOf(writer, reader), "deploy", "-format=json", "shop").ok(t)
-			for _, d := range decode[struct{ Deploys []rolloutSummary }](t, text).Deploys {
-				if d.Release == "v2" {
-					return fmt.Sprint(d)
-				}
-			}
-			return text
-		}
-		const want = "{v2 promoted unknown true [{smoke traffic}]}"
-		same(t, "the deploy", want, view())
-		driver.start(reader)
-		awaitMembers(t, hosts)
-		same(t, "the saved deploy", want, view())
+func TestMixedForcedDeploy(t *testing.T) {
+	bothWays(t, func(t *testing.T, writer, reader *build) {
+		forceDeploy(t, writer, reader)[0].requireForcedDeploy()
 	})
 }
 
-// rolloutSummary has the fields of a rollout that version 0.8.0 has added, and its result.
+func TestStoredForcedDeploy(t *testing.T) {
+	storedSince(t, "0.8.0", func(t *testing.T, writer, reader *build) {
+		hosts := forceDeploy(t, writer, writer)
+		hosts[0].requireForcedDeploy()
+		changeAll(reader, hosts...)
+		hosts[0].requireForcedDeploy()
+	})
+}
+
+// forceDeploy deploys v2, whose smoke test fails, with -force. After its install, the second host
+// restarts with the build next.
+func forceDeploy(t *testing.T, first, next *build) []*host {
+	hosts := newCluster(t, nil, first, first)
+	driver, member := hosts[0], hosts[1]
+	var starting atomic.Bool // v2 also fails its check
+	starting.Store(true)
+	member.addShopWithPages(func(release, path string) bool {
+		return release == "v2" && (path == smokePath || starting.Load())
+	})
+	driver.await("resolve -short shop.service", member.ip)
+	driver.deploy(first, "v1").ok(t)
+
+	deploying, _ := daemon(t, driver.dir, first.path(gossip),
+		"deploy", "shop", "v2", "-force", "-drain=0s", "-watch=0s", "-rpc-addr", driver.rpc())
+	member.await("rollout status -format=json "+shopKey, `"phase": "verifying"`)
+	member.start(next)
+	starting.Store(false)
+	<-deploying.Done()
+
+	// The next deploy replaces the reports, so only the plan and the progress remain.
+	driver.deploy(first, "v3").ok(t)
+	return hosts
+}
+
+func (h *host) requireForcedDeploy() {
+	h.t.Helper()
+	same(h.t, "the deploy", "{v2 promoted unknown true [{smoke traffic}]}", fmt.Sprint(h.deployOf("v2")))
+}
+
+// deployOf returns the last deploy of a release of shop.
+func (h *host) deployOf(release string) rolloutSummary {
+	h.t.Helper()
+	text := h.cli("deploy", "-format=json", "shop").ok(h.t)
+	deploys := decode[struct{ Deploys []rolloutSummary }](h.t, text).Deploys
+	i := slices.IndexFunc(deploys, func(d rolloutSummary) bool { return d.Release == release })
+	if i < 0 {
+		h.t.Fatalf("found no deploy of %s in %s", release, text)
+	}
+	return deploys[i]
+}
+
+// rolloutSummary has the result of a rollout, and what its guards have found.
 type rolloutSummary struct {
 	Release, State, Health string
 	Uncounted              bool
@@ -105,8 +136,8 @@ type rolloutSummary struct {
 }
 
 // The plan has the guards that -force has overridden at the start.
-func TestForcedStart(t *testing.T) {
-	bothWaysSince(t, "0.8.0", func(t *testing.T, writer, reader *build) {
+func TestStoredForcedStart(t *testing.T) {
+	storedSince(t, "0.8.0", func(t *testing.T, writer, reader *build) {
 		h := newCluster(t, nil, writer)[0]
 		const start = "rollout start app/a v1 -service=web -no-drain -watch=0s -force -ignore-check=missing"
 		h.cli(strings.Fields(start)...).ok(t)
@@ -118,17 +149,10 @@ func TestForcedStart(t *testing.T) {
 	})
 }
 
-// TestSmokeWithPreviousDriver stops a deploy and an undo that an agent of a release drives. Version
-// 0.7.0 knows no smoke test.
+// A smoke test stops a deploy and an undo that an agent of the last release drives.
 func TestSmokeWithPreviousDriver(t *testing.T) {
 	t.Parallel()
-	for _, release := range releasesSince("0.7.0") {
-		parallel(t, release.name, func(t *testing.T) { trySmokeWithDriver(t, release) })
-	}
-}
-
-func trySmokeWithDriver(t *testing.T, b *build) {
-	hosts := newCluster(t, nil, b, tree, tree)
+	hosts := newCluster(t, nil, previous, tree, tree)
 	driver := hosts[0]
 	var broken atomic.Value // the release whose pages fail
 	broken.Store("v2")
@@ -146,10 +170,10 @@ func trySmokeWithDriver(t *testing.T, b *build) {
 		same(t, "the installs of n2", first, read(t, hosts[1].dir, "installs"))
 		same(t, "the installs of n3", second, read(t, hosts[2].dir, "installs"))
 	}
-	driver.deploy(b, "v1").ok(t)
-	stops(driver.deploy(b, "v2"), "v1\nv2\nv1\n", "v1\n")
+	driver.deploy(previous, "v1").ok(t)
+	stops(driver.deploy(previous, "v2"), "v1\nv2\nv1\n", "v1\n")
 
-	driver.deploy(b, "v3").ok(t)
+	driver.deploy(previous, "v3").ok(t)
 	broken.Store("v1")
 	stops(driver.cli("deploy", "shop", "-undo"), "v1\nv2\nv1\nv3\nv1\nv3\n", "v1\nv3\n")
 }

@@ -7,13 +7,11 @@ import (
 	"go/token"
 	"go/types"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"reflect"
 	"regexp"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 
 	"golang.org/x/exp/apidiff"
@@ -22,76 +20,61 @@ import (
 
 const modulePrefix = "github.com/gossip/gossip/"
 
-var (
-	loading sync.Mutex
-	loaded  = map[*build]map[string]*types.Package{}
-)
+// stablePackages are promised with all their names.
+var stablePackages = []string{"agent/api", "agent/client", "agent/service"}
 
-// public returns the packages that other modules can import, by their path in the repository.
-func (b *build) public(t *testing.T) map[string]*types.Package {
-	loading.Lock()
-	defer loading.Unlock()
-	if loaded[b] != nil {
-		return loaded[b]
+// typeSet has the types of packages, by their import path.
+type typeSet map[string]*types.Package
+
+func (s typeSet) Import(path string) (*types.Package, error) {
+	if s[path] == nil {
+		return nil, fs.ErrNotExist
 	}
-	cfg := &packages.Config{Dir: b.src, Env: goEnv(b.src), Mode: packages.NeedName | packages.NeedFiles}
-	list, err := packages.Load(cfg, "work")
-	must(t, err)
-	var paths []string
-	for _, p := range list {
-		if p.Name != "main" && len(p.GoFiles) > 0 && !strings.Contains(p.PkgPath+"/", "/internal/") {
-			paths = append(paths, p.PkgPath)
-		}
-	}
-	cfg.Mode = packages.NeedName | packages.NeedTypes
-	list, err = packages.Load(cfg, paths...)
-	must(t, err)
-	if len(paths) == 0 || packages.PrintErrors(list) > 0 {
-		t.Fatalf("cannot load the public packages of %s", b.name)
-	}
-	loaded[b] = map[string]*types.Package{}
-	for _, p := range list {
-		loaded[b][strings.TrimPrefix(p.PkgPath, modulePrefix)] = p.Types
-	}
-	return loaded[b]
+	return s[path], nil
 }
 
-// incompatible returns the incompatible changes of the Go API, by the name that they concern.
-func incompatible(t *testing.T, from, to *build) map[string]string {
-	changes := map[string]string{}
-	for path, before := range from.public(t) {
-		after := to.public(t)[path]
-		if after == nil {
-			changes[path] = "removed"
+// load returns the types of those of the packages that a build has.
+func (b *build) load(t *testing.T, paths ...string) typeSet {
+	cfg := &packages.Config{Dir: b.src, Env: goEnv(b.src), Mode: packages.NeedName | packages.NeedTypes}
+	list, err := packages.Load(cfg, paths...)
+	must(t, err)
+	set := typeSet{}
+	for _, p := range list {
+		if len(p.Errors) > 0 {
+			t.Logf("%s: %v", b.name, p.Errors)
 			continue
 		}
-		for _, c := range apidiff.Changes(before, after).Changes {
-			if name, change, _ := strings.Cut(c.Message, ": "); !c.Compatible {
-				changes[path+"."+name] = strings.ReplaceAll(change, modulePrefix, "")
-			}
-		}
+		set[p.PkgPath] = p.Types
 	}
-	return changes
+	return set
+}
+
+// stable returns stablePackages by their path in the repository.
+func (b *build) stable(t *testing.T) map[string]*types.Package {
+	var paths []string
+	for _, path := range stablePackages {
+		paths = append(paths, modulePrefix+path)
+	}
+
+	found := map[string]*types.Package{}
+	for path, p := range b.load(t, paths...) {
+		found[strings.TrimPrefix(path, modulePrefix)] = p
+	}
+	if len(found) != len(paths) {
+		t.Fatalf("cannot load %v of %s", stablePackages, b.name)
+	}
+	return found
 }
 
 func TestGoAPI(t *testing.T) {
 	t.Parallel()
 	var found []difference
-	for i, release := range releases {
-		changes := incompatible(t, release, tree)
-		// The rule of differences: a later release that has the name decides about it.
-		for _, later := range releases[i+1:] {
-			for name, change := range incompatible(t, release, later) {
-				if change != "removed" {
-					delete(changes, name)
-				}
+	before, after := previous.stable(t), tree.stable(t)
+	for _, path := range stablePackages {
+		for _, c := range apidiff.Changes(before[path], after[path]).Changes {
+			if name, change, _ := strings.Cut(c.Message, ": "); !c.Compatible {
+				found = append(found, difference{path + "." + name, strings.ReplaceAll(change, modulePrefix, "")})
 			}
-			for name := range incompatible(t, later, tree) {
-				delete(changes, name)
-			}
-		}
-		for name, change := range changes {
-			found = append(found, difference{release.name, name, change})
 		}
 	}
 	slices.SortFunc(found, func(a, b difference) int { return cmp.Compare(a.name, b.name) })
@@ -103,7 +86,7 @@ func TestGoAPI(t *testing.T) {
 func TestFields(t *testing.T) {
 	guard(t, "fields", func(t *testing.T, b *build) surface {
 		s := surface{}
-		for path, p := range b.public(t) {
+		for path, p := range b.stable(t) {
 			for _, name := range p.Scope().Names() {
 				declared, ok := p.Scope().Lookup(name).(*types.TypeName)
 				if !ok || !declared.Exported() {
@@ -183,14 +166,6 @@ func (b *build) code(t *testing.T, module string) string {
 	return code.String()
 }
 
-// partOfAgent returns the folder of a part. Up to 0.8.0, those of deploys are beside the others.
-func (b *build) partOfAgent(name string) string {
-	if _, err := os.Stat(filepath.Join(b.src, "agent/internal/deploy", name)); err == nil {
-		return "agent/internal/deploy/" + name
-	}
-	return "agent/internal/" + name
-}
-
 // matches returns the first group of each match.
 func matches(pattern, text string) (found []string) {
 	for _, m := range regexp.MustCompile(pattern).FindAllStringSubmatch(text, -1) {
@@ -224,10 +199,10 @@ func TestDeclaredNames(t *testing.T) {
 // TestDeclaredFields covers fields that an agent or its installer stores only in rare situations,
 // such as a migration that outlives its install. A reader would silently ignore a renamed field.
 func TestDeclaredFields(t *testing.T) {
-	guardLatest(t, "declared-fields", func(t *testing.T, b *build) surface {
+	guard(t, "declared-fields", func(t *testing.T, b *build) surface {
 		s := surface{}
-		for _, part := range []string{"catalog", "install", "registry", "rollout", "update"} {
-			names := matches(`json:"(\w+)`, b.code(t, b.partOfAgent(part)))
+		for _, part := range []string{"catalog", "deploy/install", "deploy/rollout", "registry", "update"} {
+			names := matches(`json:"(\w+)`, b.code(t, "agent/internal/"+part))
 			if len(names) == 0 {
 				t.Errorf("found no field in %s", part)
 			}

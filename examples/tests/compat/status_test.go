@@ -10,9 +10,9 @@ import (
 // TestCodes covers the names that scripts match: the codes of problems, those that 'status -fail-on'
 // accepts, and the guards that -force overrides.
 func TestCodes(t *testing.T) {
-	guardLatest(t, "codes", func(t *testing.T, b *build) surface {
+	guard(t, "codes", func(t *testing.T, b *build) surface {
 		codes := matches(`"([a-z][a-z-]*[a-z])"`, b.code(t, "agent/internal/system/codes"))
-		guards := matches(`Guard="([a-z-]+)"`, b.code(t, b.partOfAgent("rollout/force")))
+		guards := matches(`Guard="([a-z-]+)"`, b.code(t, "agent/internal/deploy/rollout/force"))
 		s := surface{}
 		for kind, names := range map[string][]string{
 			"code": codes, "guard": guards, "-fail-on": acceptedByFailOn(t, b, codes),
@@ -79,7 +79,7 @@ func copyingZone(t *testing.T) object {
 
 // 'gossip status' shows the problems of other DNS servers that a member of the other build reports.
 func TestDNSWarningOfMember(t *testing.T) {
-	bothWaysSince(t, "0.8.0", func(t *testing.T, writer, reader *build) {
+	bothWays(t, func(t *testing.T, writer, reader *build) {
 		h := newCluster(t, nil, reader)[0]
 		updater := newHost(t, "n2", h.key, copyingZone(t), writer)
 		updater.cli("join", h.bind()).ok(t)

@@ -11,7 +11,7 @@ import (
 )
 
 var (
-	// locationHead matches the lines of a site that the steps for an upgrade or a rollback replace.
+	// locationHead matches the lines of a site that the steps for its conversion replace.
 	locationHead = regexp.MustCompile(`(?s) *(set \$lbsync_stream.*?try_files ""[^\n]*|# Add settings.*?location / \{)\n`)
 	earlyJumps   = regexp.MustCompile(`.*return 418.*\n`)
 	eventsLines  = regexp.MustCompile(`.*@events.*\n`)
@@ -24,11 +24,6 @@ func (f front) editSites(edit func(string) string) {
 	for _, path := range sites {
 		write(f.t, filepath.Dir(path), filepath.Base(path), edit(read(f.t, path)))
 	}
-}
-
-// dropStreamLines is a step of "Roll back" in docs/upgrade.md. Up to 0.7.0, they count as edits.
-func dropStreamLines(site string) string {
-	return eventsLines.ReplaceAllString(locationHead.ReplaceAllString(site, "location / {\n"), "")
 }
 
 // awaitStreams reloads nginx, and waits until both kinds of streams from an address get a status.
@@ -46,16 +41,17 @@ func (f front) awaitStreams(from, status string) {
 	}
 }
 
-// TestAccessRulesOfEarlierSite follows the steps of the manual for a site that a release has written.
-func TestAccessRulesOfEarlierSite(t *testing.T) {
+// TestStoredAccessRulesOfEarlierSite follows the steps of the manual for a site that a release has written.
+func TestStoredAccessRulesOfEarlierSite(t *testing.T) {
 	const rule = "        deny " + clientIP + ";\n"
-	bothWaysSince(t, "0.6.0", func(t *testing.T, writer, _ *build) {
-		f := newFront(t, "nginx")
+	storedSince(t, "0.6.0", func(t *testing.T, writer, reader *build) {
+		f := newFront(t, "nginx", writer)
 		f.init(writer, "").ok(t)
 		f.editSites(strings.NewReplacer("        proxy_pass", rule+"        proxy_pass").Replace)
+		changeAll(reader, f.hosts...)
 
 		if earlyJumps.MatchString(f.frontends()) {
-			if got := f.init(tree, ""); !strings.Contains(got.stderr, "bypasses your lines") {
+			if got := f.init(reader, ""); !strings.Contains(got.stderr, "bypasses your lines") {
 				t.Errorf("init does not warn: %+v", got)
 			}
 			_, steps, _ := strings.Cut(read(t, tree.src, "docs/reference/lbsync/nginx-access-rules.md"), "```nginx\n")
@@ -72,7 +68,7 @@ func TestAccessRulesOfEarlierSite(t *testing.T) {
 
 		// init takes the new lines for its own.
 		f.editSites(strings.NewReplacer(rule, "").Replace)
-		f.init(tree, "-remove").ok(t)
+		f.init(reader, "-remove").ok(t)
 		if strings.Contains(f.frontends(), "location") {
 			t.Errorf("the site remains:\n%s", f.frontends())
 		}

@@ -52,17 +52,17 @@ provider "gossip" { address = %q }
 	return dir
 }
 
-func TestTerraformState(t *testing.T) {
-	bothWays(t, func(t *testing.T, writer, reader *build) {
-		hosts := newCluster(t, nil, tree, tree)
+func TestStoredTerraformState(t *testing.T) {
+	storedSince(t, "0.1.0", func(t *testing.T, writer, reader *build) {
+		hosts := newCluster(t, peerMemory(writer), writer, writer)
 		files := []string{"resources.tf"}
-		if writer.has(t, "kv") && reader.has(t, "kv") {
+		if writer.since("0.2.0") {
 			files = append(files, "entry.tf")
 		}
-		if writer.has(t, "rollout") && reader.has(t, "rollout") {
+		if writer.since("0.3.0") {
 			files = append(files, "rollout.tf", "external.tf")
 		}
-		if writer.has(t, "invite") && reader.has(t, "invite") {
+		if writer.since("0.4.0") {
 			files = append(files, "protected.tf")
 		}
 		dir := hosts[0].workspace(files...)
@@ -76,6 +76,8 @@ func TestTerraformState(t *testing.T) {
 				}
 			}
 		}
+
+		changeAll(reader, hosts...)
 		reader.terraform(t, dir, "plan", "-detailed-exitcode").ok(t, "No changes")
 
 		// The private state says which tags belong to the resource.
@@ -87,18 +89,19 @@ func TestTerraformState(t *testing.T) {
 }
 
 // A join with require_all has its own workspace, because a second gossip_join of an agent plans a change.
-func TestTerraformJoinAll(t *testing.T) {
-	bothWaysSince(t, "0.8.0", func(t *testing.T, writer, reader *build) {
-		hosts := newCluster(t, nil, tree, tree)
+func TestStoredTerraformJoinAll(t *testing.T) {
+	storedSince(t, "0.8.0", func(t *testing.T, writer, reader *build) {
+		hosts := newCluster(t, nil, writer, writer)
 		dir, peer := hosts[0].workspace("join-all.tf"), "-var=peer=n2/"+hosts[1].bind()
 		writer.terraform(t, dir, "apply", "-auto-approve", peer).ok(t)
+		changeAll(reader, hosts...)
 		reader.terraform(t, dir, "plan", "-detailed-exitcode", peer).ok(t, "No changes")
 	})
 }
 
 // Neither the invitation nor the founding may be repeated: each would make another cluster.
-func TestTerraformCluster(t *testing.T) {
-	bothWaysWith(t, "invite", func(t *testing.T, writer, reader *build) {
+func TestStoredTerraformCluster(t *testing.T) {
+	storedSince(t, "0.4.0", func(t *testing.T, writer, reader *build) {
 		h := blankHost(t, "n1")
 		dir := h.workspace("cluster.tf")
 		write(t, dir, "terraform.tfvars.json", encode(t, object{"seed": h.bind()}))
@@ -106,8 +109,10 @@ func TestTerraformCluster(t *testing.T) {
 		invitation := func(b *build) string { return b.terraform(t, dir, "output", "-raw", "invitation").ok(t, "gossip") }
 		before := invitation(writer)
 		h.settings["invitation_file"] = write(t, h.dir, "invitation", before)
-		h.start(reader)
+		h.start(writer)
 		writer.terraform(t, dir, "apply", "-auto-approve").ok(t, "founded = true")
+
+		h.start(reader)
 		h.awaitReady()
 		reader.terraform(t, dir, "plan", "-detailed-exitcode").ok(t, "No changes")
 		reader.terraform(t, dir, "apply", "-auto-approve").ok(t, "founded = true")
@@ -115,12 +120,15 @@ func TestTerraformCluster(t *testing.T) {
 	})
 }
 
-func TestTerraformDeploy(t *testing.T) {
-	bothWaysWith(t, "deploy", func(t *testing.T, writer, reader *build) {
+func TestStoredTerraformDeploy(t *testing.T) {
+	storedSince(t, "0.5.0", func(t *testing.T, writer, reader *build) {
 		h := newCluster(t, nil, writer)[0]
 		addShop(h)
 		dir := h.workspace("shop.tf")
 		writer.terraform(t, dir, "apply", "-auto-approve", "-var=release=v1").ok(t, "complete = true")
+
+		h.start(reader)
+		h.await("resolve -short shop.service", h.ip)
 		reader.terraform(t, dir, "plan", "-detailed-exitcode", "-var=release=v1").ok(t, "No changes")
 		reader.terraform(t, dir, "apply", "-auto-approve", "-var=release=v2").ok(t, "1 changed", "complete = true")
 		same(t, "the installs", "v1\nv2\n", read(t, h.dir, "installs"))
@@ -132,26 +140,11 @@ func TestCloudInit(t *testing.T) {
 	guard(t, "bootstrap", func(t *testing.T, b *build) surface {
 		dir, s := tempDir(t), surface{}
 		must(t, os.CopyFS(dir+"/module", os.DirFS(filepath.Join(b.src, "modules", "agent-bootstrap"))))
-		write(t, dir, "main.tf", read(t, own("testdata", "bootstrap.tf")))
-		if b.has(t, "invite") {
-			write(t, dir, "invited.tf", read(t, own("testdata", "bootstrap-invited.tf")))
+		must(t, os.CopyFS(dir+"/host", os.DirFS(filepath.Join(b.src, "modules", "host"))))
+		for _, name := range []string{"bootstrap.tf", "bootstrap-invited.tf", "host.tf", "host-keys.tf", "host-smoke.tf"} {
+			write(t, dir, name, read(t, own("testdata", name)))
 		}
-		if b.has(t, "deploy") {
-			must(t, os.CopyFS(dir+"/host", os.DirFS(filepath.Join(b.src, "modules", "host"))))
-			write(t, dir, "host.tf", read(t, own("testdata", "host.tf")))
-			if strings.Contains(read(t, dir+"/host/variables.tf"), `"key_commands"`) {
-				write(t, dir, "host-keys.tf", read(t, own("testdata", "host-keys.tf")))
-			}
-		}
-		if b.since("0.8.0") {
-			write(t, dir, "host-smoke.tf", read(t, own("testdata", "host-smoke.tf")))
-		}
-		// As docs/upgrade-older.md says. The module "defaults" does not follow it.
-		if strings.Contains(read(t, dir+"/module/variables.tf"), `"start_limit"`) {
-			for _, name := range []string{"custom", "invited", "invited_by_file"} {
-				write(t, dir, name+"_override.tf", `module "`+name+`" { start_limit = true }`)
-			}
-		}
+		write(t, dir, "custom_override.tf", `module "custom" { start_limit = true }`)
 		b.terraform(t, dir, "get").ok(t)
 		b.terraform(t, dir, "apply", "-auto-approve").ok(t)
 		for name, output := range decode[map[string]struct{ Value object }](t, b.terraform(t, dir, "output", "-json").ok(t, "#cloud-config")) {

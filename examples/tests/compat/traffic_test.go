@@ -1,6 +1,7 @@
 package compat
 
 import (
+	"fmt"
 	"maps"
 	"net/http"
 	"slices"
@@ -9,27 +10,21 @@ import (
 )
 
 // TestTraffic compares what clients and the application get behind the same 'gossip-lbsync init'.
-// A script may be of any release, so no later release wins here. A new header is a change, too.
+// A new header is a change, too.
 func TestTraffic(t *testing.T) {
 	t.Parallel()
 	var found []difference
-	for _, c := range []struct{ name, options, since string }{
-		{"port", "", "0.5.0"},
-		{"name", "-host=web.test", "0.6.0"},
-		{"trust", "-trusted-proxy=" + proxyIP, "0.6.0"},
-		{"tcp", "-mode=tcp", "0.6.0"},
+	for _, c := range []struct{ name, options string }{
+		{"port", ""},
+		{"name", "-host=web.test"},
+		{"trust", "-trusted-proxy=" + proxyIP},
+		{"tcp", "-mode=tcp"},
+		{"grpc", "-mode=grpc"},
 	} {
-		for _, kind := range balancerKinds {
-			if c.name == "tcp" && kind == "nginx" {
-				continue
-			}
+		for _, kind := range kindsFor(c.options) {
 			t.Run(c.name+","+kind, func(t *testing.T) {
-				current := tree.traffic(t, kind, c.options)
-				for _, release := range releases {
-					if release.since(c.since) {
-						found = append(found, changedTraffic(release, c.name, kind, release.traffic(t, kind, c.options), current)...)
-					}
-				}
+				before, after := previous.traffic(t, kind, c.options), tree.traffic(t, kind, c.options)
+				found = append(found, changedTraffic(c.name, kind, before, after)...)
 			})
 		}
 	}
@@ -38,21 +33,20 @@ func TestTraffic(t *testing.T) {
 	}
 }
 
-// changedTraffic puts the new value into each name, so that an exception accepts no other.
-func changedTraffic(release *build, setUp, kind string, before, after surface) (found []difference) {
+// changedTraffic puts the new value into each name, so that a break accepts no other.
+func changedTraffic(setUp, kind string, before, after surface) (found []difference) {
 	all := maps.Clone(before)
 	maps.Copy(all, after)
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		if before[name] != after[name] {
-			value := strings.ReplaceAll(after[name], ", ", ",") // ", " separates the names of an exception
-			found = append(found, difference{release.name, setUp + " " + name + "=" + value + " behind " + kind, `was "` + before[name] + `"`})
+			found = append(found, difference{setUp + " " + name + "=" + after[name] + " behind " + kind, fmt.Sprintf("was %q", before[name])})
 		}
 	}
 	return found
 }
 
 func (b *build) traffic(t *testing.T, kind, options string) surface {
-	f, s := newFront(t, kind), surface{}
+	f, s := newFront(t, kind, b), surface{}
 	f.init(b, options).ok(t)
 	f.await(surface{"status": "200"})
 	for _, r := range []struct {
@@ -73,12 +67,12 @@ func (b *build) traffic(t *testing.T, kind, options string) surface {
 	return s
 }
 
-// TestTrafficBehindProxy states the promise of 0.5.0, which a comparison with 0.6.0 cannot show.
+// The headers of a proxy pass, and no client can forge the last address.
 func TestTrafficBehindProxy(t *testing.T) {
 	t.Parallel()
 	for _, kind := range balancerKinds {
 		parallel(t, kind, func(t *testing.T) {
-			f := newFront(t, kind)
+			f := newFront(t, kind, tree)
 			f.init(tree, "").ok(t)
 			f.await(surface{"status": "200"})
 			got, err := f.send(proxyIP, http.MethodGet, "http://web.test/secure", forwarded)

@@ -12,54 +12,58 @@ import (
 	"testing"
 )
 
-// TestRollingUpgrade changes one host at a time from a release to the tree, back, and up again.
-// The agents have default settings but for their addresses, seeds, cluster name and key.
+// identities are the ways in which a cluster without an invitation can know its members.
+var identities = []struct {
+	name     string
+	settings object
+}{
+	{"plain", nil},
+	{"name", object{"cluster": "prod"}},
+	{"name and key", object{"cluster": "prod", "encrypt_key": newKey()}},
+	{"key", object{"encrypt_key": newKey()}},
+}
+
+// TestRollingUpgrade changes one host at a time from the last release to the tree, back, and up
+// again. The agents have default settings but for their addresses, seeds, cluster name and key.
 //
 // Each identity runs with one order of the hosts. The build tag long adds the other order.
 func TestRollingUpgrade(t *testing.T) {
 	t.Parallel()
-	const seedsFirst, seedsLast = "seeds first", "seeds last"
-	for _, c := range []struct {
-		name, order string
-		identity    object
-	}{
-		{"plain", seedsFirst, nil},
-		{"name", seedsLast, object{"cluster": "prod"}},
-		{"key", seedsLast, object{"encrypt_key": newKey()}},
-		{"name and key", seedsFirst, object{"cluster": "prod", "encrypt_key": newKey()}},
-	} {
-		orders := []string{c.order}
-		if long {
-			orders = []string{seedsFirst, seedsLast}
-		}
-
-		for _, release := range releases {
-			for _, order := range orders {
-				parallel(t, release.name+","+c.name+","+order, func(t *testing.T) {
-					newFleet(t, release, c.identity).upgradeInTurn(release, order == seedsLast)
-				})
+	for i, identity := range identities {
+		for j, order := range []string{"seeds first", "seeds last"} {
+			if i%2 != j && !long {
+				continue
 			}
+			parallel(t, identity.name+","+order, func(t *testing.T) {
+				f := newFleet(t, previous, identity.settings)
+				hosts := slices.Clone(f.hosts)
+				if order == "seeds last" {
+					slices.Reverse(hosts)
+				}
+				for _, b := range []*build{tree, previous, tree} {
+					for _, h := range hosts {
+						f.change(h, b)
+					}
+				}
+			})
 		}
 	}
 }
 
-// upgradeInTurn changes the hosts from a release to the tree, back, and up again.
-func (f *fleet) upgradeInTurn(release *build, seedsLast bool) {
-	order := slices.Clone(f.hosts)
-	if seedsLast {
-		slices.Reverse(order)
-	}
-
-	steps := []*build{tree, release}
-	// A release without entries cannot send the newest ones to an upgraded host.
-	if release.has(f.t, "kv") {
-		steps = append(steps, tree)
-	}
-	for _, b := range steps {
-		for _, h := range order {
-			f.change(h, b)
+// TestStoredClusters stops all agents, and starts them with the other build. They must take their
+// stores for those of one cluster.
+func TestStoredClusters(t *testing.T) {
+	storedSince(t, "0.2.0", func(t *testing.T, writer, reader *build) {
+		for _, identity := range identities {
+			parallel(t, identity.name, func(t *testing.T) {
+				f := newFleet(t, writer, identity.settings)
+				changeAll(reader, f.hosts...)
+				f.check()
+				f.write(f.hosts[2])
+				f.requireNothingSetAside()
+			})
 		}
-	}
+	})
 }
 
 // fleet is a cluster with the entries that it must have.
@@ -91,16 +95,15 @@ func newFleet(t *testing.T, b *build, identity object) *fleet {
 func fleetOf(t *testing.T, hosts ...*host) *fleet {
 	f := &fleet{t: t, hosts: hosts, entries: map[string]string{}}
 	f.check()
-	for _, h := range f.stores() {
+	for _, h := range f.hosts {
 		f.write(h)
 	}
 	f.check()
 	return f
 }
 
-// stores returns the hosts whose build has entries.
-func (f *fleet) stores() []*host {
-	return slices.DeleteFunc(slices.Clone(f.hosts), func(h *host) bool { return !h.build.has(f.t, "kv") })
+func (f *fleet) running() []*host {
+	return slices.DeleteFunc(slices.Clone(f.hosts), func(h *host) bool { return h.process == nil })
 }
 
 // write adds two entries, replaces one, and deletes one of the previous call. It does not retry: a
@@ -117,7 +120,7 @@ func (f *fleet) write(h *host) {
 		f.entries[key] = fmt.Sprint("write ", f.writes, " by ", h.name)
 		h.cli("kv", "put", key, f.entries[key]).ok(f.t)
 	}
-	f.awaitEntries(slices.DeleteFunc(f.stores(), func(h *host) bool { return h.process == nil }))
+	f.awaitEntries(f.running())
 }
 
 // change restarts a host with a build. Another host writes while it is down.
@@ -125,14 +128,11 @@ func (f *fleet) change(h *host, b *build) {
 	f.t.Logf("%s changes to %s", h.name, b.name)
 	h.stop()
 	h.process = nil
-	if others := slices.DeleteFunc(f.stores(), func(other *host) bool { return other == h }); len(others) > 0 {
-		f.write(others[f.writes%len(others)])
-	}
+	others := f.running()
+	f.write(others[f.writes%len(others)])
 	h.start(b)
 	f.check()
-	if b.has(f.t, "kv") {
-		f.write(h)
-	}
+	f.write(h)
 	f.requireNothingSetAside()
 }
 
@@ -145,11 +145,9 @@ func (f *fleet) check() {
 	}
 	for _, h := range f.hosts {
 		h.await("members -status=alive", addresses...)
-		if h.build.has(f.t, "-http-addr") {
-			h.awaitReady()
-		}
+		h.awaitReady()
 	}
-	f.awaitEntries(f.stores())
+	f.awaitEntries(f.hosts)
 }
 
 func (f *fleet) awaitEntries(hosts []*host) {
@@ -185,7 +183,7 @@ func (f *fleet) requireNothingSetAside() {
 				content, err = os.ReadFile(path)
 			}
 			switch {
-			case errors.Is(err, fs.ErrNotExist): // a temporary file, or a release without data_dir
+			case errors.Is(err, fs.ErrNotExist): // a temporary file
 				return nil
 			case err == nil && (strings.HasPrefix(file.Name(), "entries-") || strings.Contains(string(content), keyPrefix)):
 				return fmt.Errorf("%s has set entries aside in %s", h.name, path)

@@ -4,11 +4,6 @@ source "gossip" {}
 service "web" {}
 service "memcached" {}
 service "redis" {}
-service "flapping" {
-  guard {
-    flap {}
-  }
-}
 
 target "haproxy" "haproxy" {
   config = "haproxy.cfg"
@@ -39,7 +34,7 @@ target "twemproxy" "twemproxy" {
 }
 
 target "template" "template" {
-  services = ["flapping"]
+  services = ["web"]
   file {
     dest     = "out"
     template = "template"

@@ -1,0 +1,5 @@
+//go:build long && release
+
+package compat
+
+func init() { allReleases = true }

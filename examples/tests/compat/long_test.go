@@ -1,0 +1,5 @@
+//go:build long
+
+package compat
+
+func init() { long = true }
