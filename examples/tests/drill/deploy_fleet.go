@@ -318,7 +318,7 @@ func (d *drill) configureDeploys(h *host, config map[string]any) {
 	config["services"] = services
 	config["check"] = d.httpCheck("disk", managerAddr+"/disk")
 	config["tags"] = tags
-	if f.autoscaling && d.helpMentions("-await-entry-handlers", "agent") {
+	if f.autoscaling {
 		config["await_entry_handlers"] = true
 	}
 
@@ -337,20 +337,12 @@ func (d *drill) configureDeploys(h *host, config map[string]any) {
 	}
 }
 
-// helpMentions reports whether the help of a command has a word. With the programs of an earlier
-// version, the operator goes without a safeguard that they lack, and the drill shows the harm.
-func (d *drill) helpMentions(word string, command ...string) bool {
-	r, err := d.stage.Run(context.Background(), nil, "gossip", append(command, "-help")...)
-	d.must(err)
-	return strings.Contains(r.Stdout+r.Stderr, word)
-}
-
 // storeRelease takes the first steps of rollouts.md, before the fleet gets traffic.
 func (d *drill) storeRelease() {
 	d.operator = d.pick(d.members(d.prod))
 	if d.fleet.way.usesKey() {
 		args := []string{"kv", "put", "-wait=30s"}
-		if d.fleet.protected && d.helpMentions("-protect", "kv", "put") {
+		if d.fleet.protected {
 			args = append(args, "-protect")
 		}
 		d.gossip(d.edge, append(args, d.fleet.key(), d.original.name)...)

@@ -37,7 +37,7 @@ type drill struct {
 	values    int          // written so far
 
 	modules string // the directory with rolling-deploy
-	// earlierBin is the directory with the programs of earlierVersion.
+	// earlierBin is the directory with the programs of the last release.
 	earlierBin string
 	apps       apps
 	sites
@@ -78,12 +78,6 @@ func runInside(stage *harness.Stage, o options, s spec) {
 		long:       s.watch >= longWatch,
 	}
 	d.fleet = chooseFleet(d.random, p, s.seed)
-
-	// The programs under test may be of an earlier version, without invitations or gossip deploy.
-	d.fleet.invited = d.fleet.invited && d.helpMentions("invite")
-	if d.fleet.way == byDeploy && !d.helpMentions("-undo", "deploy") {
-		d.fleet.way = byRollout
-	}
 	fmt.Printf("  Procedure: %s.\n  Fleet: %s.\n", p.title, d.fleet)
 
 	var err error

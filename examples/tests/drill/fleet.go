@@ -39,7 +39,7 @@ type fleet struct {
 	keyInSettings    bool // encrypt_key instead of keyring_file
 	invited          bool // hosts are set up by gossip init and gossip join
 	oneSeed          bool // the founder is the only seed
-	earlier          bool // the fleet starts with the programs of an earlier version
+	earlier          bool // the fleet starts with the programs of the last release
 	seeds            seedForm
 	leaveOnTerminate bool
 	storage          storage
@@ -136,7 +136,7 @@ func (f fleet) usesInit() bool { return f.invited && !f.sticky && !f.keepWhileUp
 func (f fleet) String() string {
 	parts := []string{fmt.Sprintf("edge and %d web hosts", f.webs), "seeds by " + string(f.seeds), string(f.storage)}
 	general := []trait{
-		{f.invited, "an invitation"}, {f.oneSeed, "the founder as the only seed"}, {f.earlier, "an earlier version"},
+		{f.invited, "an invitation"}, {f.oneSeed, "the founder as the only seed"}, {f.earlier, "the last release"},
 		{f.named, "a name"}, {f.keyed, "a key"}, {!f.named && !f.keyed, "no name or key"},
 		{f.leaveOnTerminate, "leave_on_terminate"}, {f.nginx, "nginx"}, {!f.nginx, "HAProxy"},
 		{f.usesInit(), "gossip-lbsync init"}, {f.tokens, "tokens"}, {f.tls, "TLS"},

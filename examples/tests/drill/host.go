@@ -30,7 +30,7 @@ type host struct {
 	web        bool     // it has the service web
 	settings   settings // as in its files
 	on         bool     // it has power
-	bin        string   // the directory with its programs, if they are of an earlier version
+	bin        string   // the directory with its programs, if they are of the last release
 	// arriving is set while the host may still have the entries of another cluster.
 	arriving bool
 

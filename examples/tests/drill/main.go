@@ -71,7 +71,7 @@ func main() {
 	var o options
 	flag.StringVar(&o.bin, "bin", "bin", "directory with gossip, gossip-lbsync and terraform-provider-gossip")
 	flag.StringVar(&o.earlier, "earlier", "",
-		"directory with the programs to upgrade from (default: build "+earlierVersion+")")
+		"directory with the programs to upgrade from (default: build the last release)")
 	flag.StringVar(&o.modules, "modules", "modules", "directory with the Terraform modules")
 	flag.StringVar(&o.procedure, "procedure", "",
 		"run only this procedure, or those that match patterns such as 'loss-*,site-*': "+
@@ -239,7 +239,7 @@ func busy() bool {
 	return waiting > 4*runtime.NumCPU()*samples
 }
 
-// withPrograms checks the programs under test, and builds those of the earlier version if
+// withPrograms checks the programs under test, and builds those of the last release if
 // necessary.
 func (o options) withPrograms() (options, error) {
 	for _, program := range []string{"gossip", "gossip-lbsync"} {

@@ -236,9 +236,7 @@ func deployRestore(d *drill) {
 	if d.fleet.protected && d.chance(2) { // the release in the backup becomes outdated
 		current = d.newRelease(noFlaw)
 		d.deploy(current)
-		if d.helpMentions("-skip-protected", "kv", "import") {
-			args = append(args, "-skip-protected")
-		}
+		args = append(args, "-skip-protected")
 	}
 
 	const key = "app/flag"

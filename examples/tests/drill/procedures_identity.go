@@ -166,12 +166,6 @@ func (d *drill) move(to *cluster, hosts ...*host) {
 		h.cluster = to
 		h.arriving = true
 		d.configure(h, s)
-		if s.adopt {
-			check := d.try(h, append(d.agentCommand(h), "-check")...)
-			if check.Code != 0 {
-				d.configure(h, to.settings) // an earlier version does not have the setting
-			}
-		}
 	}
 
 	d.start(hosts...)

@@ -117,8 +117,8 @@ func forUpgrade(f *fleet) {
 	f.newHosts = 0
 }
 
-// upgradeAndInvite upgrades a cluster from a version without invitations, one host at a time. Then
-// a new host joins with an invitation.
+// upgradeAndInvite upgrades a cluster that was set up by hand from the last release, one host at a
+// time. Then a new host joins with an invitation.
 func upgradeAndInvite(d *drill) {
 	d.fleet.earlier = false
 	hosts := d.shuffled(d.members(d.prod))

@@ -43,11 +43,11 @@ func (d *drill) verifyRule(minimum int) {
 	d.pause(margin) // the load balancer checks its new backups
 }
 
-// checkSites runs the checks of the manual on edge until they pass: gossip failover check, if this
-// version has it, and gossip doctor.
+// checkSites runs the checks of the manual on edge until they pass: gossip failover check and
+// gossip doctor.
 func (d *drill) checkSites() {
 	passes := func() bool {
-		if d.helpMentions("failover check", "failover") && d.try(d.edge, "failover", "check").Code != 0 {
+		if d.try(d.edge, "failover", "check").Code != 0 {
 			return false
 		}
 		// A host that is off may be a finding of doctor, but not a fault.

@@ -287,7 +287,7 @@ func (t *twin) ringTarget(r *route) string {
 	}
 	target := strings.NewReplacer(changes...).Replace(recipe)
 
-	// The text of the recipe adds a setting for Redis. That of version 0.7.0 has none.
+	// The text of the recipe adds a setting for Redis.
 	if r.row == static.Redis && !t.defaultDrain {
 		drain := regexp.MustCompile(`drain { timeout = "\w+" }`).FindString(t.read("docs/guide/recipes.md"))
 		target = strings.Replace(target, `service "redis" {}`, "service \"redis\" {\n  "+drain+"\n}", 1)

@@ -70,7 +70,6 @@ func (c *cluster) upgrade() {
 	}
 	const files = "sudo sha256sum /etc/gossip/agent.d/* /var/lib/gossip/keyring"
 	c.run(web2, "echo '# changed' | sudo tee -a /etc/gossip/agent.d/agent.hcl")
-	c.follow(upgradeOlder, "redirects = ", web2)
 	before := c.run(web2, files)
 	c.run(web2, "sudo gossip kv put -wait upgrade 1")
 	defer c.run(web2, "gossip kv rm -wait upgrade")
@@ -91,7 +90,7 @@ func (c *cluster) upgrade() {
 		c.run(web2, "sudo rm /etc/gossip/agent.d/unreadable.hcl")
 		c.run(web2, upgrade)
 		runs(upgrade)
-		c.follow(upgradeOlder, "join -dns", web2)
+		c.follow("upgrade", "join -dns", web2)
 	})
 	c.await(web2, files, before)
 	c.run(web2, "sudo gossip agent -check -config-dir=/etc/gossip/agent.d")

@@ -62,9 +62,6 @@ func (j *journey) namesInContainers() {
 	resolves()
 }
 
-// beforeImage is the last version whose users had to build an image from the Containerfile.
-const beforeImage = "0.7.0"
-
 // agentsInContainers runs the Compose example, and then the recipes for agents in containers.
 func (c *cluster) agentsInContainers() {
 	c.needCompose2()
@@ -82,8 +79,8 @@ func (c *cluster) agentsInContainers() {
 		c.upload(host, filepath.Join(c.packages, archive), archive)
 	}
 
-	// The hosts have no Go, so "make" copies finished files. "make build" yields the earlier version.
-	c.run(edge, "dpkg-deb -x gossip_"+beforeImage+"_amd64.deb package")
+	// The hosts have no Go, so "make" copies finished files. "make build" yields the last version.
+	c.run(edge, "dpkg-deb -x gossip_"+lastVersion(c.T)+"_amd64.deb package")
 	c.install(edge, "/usr/local/bin/make", `#!/bin/sh
 		case $1 in
 		build) install -D package/usr/bin/gossip bin/gossip ;;
@@ -170,8 +167,8 @@ func (c *cluster) restartExample() {
 	recovers("a restart of Docker")
 }
 
-// ownImageAndUpgrade runs the earlier version in an image from the Containerfile. The shipped image
-// must read and write the volume of that container, and the earlier version must then read it again.
+// ownImageAndUpgrade runs the last version in an image from the Containerfile. The shipped image
+// must read and write the volume of that container, and the last version must then read it again.
 func (c *cluster) ownImageAndUpgrade(image string) {
 	c.follow(containersPage, "Containerfile", edge)
 	invitation := c.run(edge, "docker run --rm gossip invite -new own -seed 127.0.0.1 2>/dev/null")

@@ -227,7 +227,8 @@ func (f *front) removal() {
 	f.ends(0, remove, "Nothing to change")
 }
 
-// redirectCheck leaves a check as 0.5.0 had it. Without the scheme, shop redirects it to the load balancer.
+// redirectCheck leaves a check as an older "service init" has written it.
+// Without the scheme, shop redirects it to the load balancer.
 const redirectCheck = trustAuthority + `
 echo 10.0.0.13 shop.example.com | sudo tee -a /etc/hosts
 sudo sed -i '/redirects/d; s/, X-Forwarded-Proto = [^ ]*//' /etc/gossip/agent.d/service-shop.hcl

@@ -20,14 +20,14 @@ const (
 	daily, assets, withoutDocker  = "guide/deploy/daily", "guide/deploy/assets", "guide/deploy/without-docker"
 	deployRecipes, deployProblems = "guide/deploy/recipes", "guide/deploy/problems"
 
-	repositoryPage, upgradeOlder = "reference/repository", "upgrade-older"
+	repositoryPage = "reference/repository"
 )
 
 // guidePages are both guides, and the pages of the reference that have procedures.
 var guidePages = []string{
 	"guide/README", threeHosts, callAService, howItWorks, fromConsul, production, recipes, problems, removeGossip,
 	tutorial, application, withoutDocker, assets, daily, deployRecipes, deployProblems,
-	"SECURITY", "upgrade", upgradeOlder, "reference/install", repositoryPage,
+	"SECURITY", "upgrade", "reference/install", repositoryPage,
 	"reference/agent/tokens", "reference/agent/remote-access", "reference/agent/encryption",
 
 	"reference/agent/hosts", "reference/agent/change-hosts", "reference/agent/seeds",

@@ -14,12 +14,10 @@ import (
 )
 
 const (
-	// beforeWatchdog is the last version that does not watch itself.
-	beforeWatchdog = "0.6.0"
-	agentRun       = "systemctl show -P InvocationID gossip"
-	watchdogLimit  = "systemctl show -P WatchdogUSec gossip"
-	signalAgent    = "sudo systemctl kill --kill-who=main gossip -s "
-	agentReady     = "curl -fsS -m 2 http://127.0.0.1:8500/readyz"
+	agentRun      = "systemctl show -P InvocationID gossip"
+	watchdogLimit = "systemctl show -P WatchdogUSec gossip"
+	signalAgent   = "sudo systemctl kill --kill-who=main gossip -s "
+	agentReady    = "curl -fsS -m 2 http://127.0.0.1:8500/readyz"
 )
 
 // hangs has the part that is blocked on each host.
@@ -41,7 +39,7 @@ func TestHangs(t *testing.T) {
 		c.addWeb(web2, web3)
 		c.blockedParts()
 		c.frozenOrOnlySlow()
-	}, beforeWatchdog)
+	})
 }
 
 // buildBlockable builds an agent that blocks the part in /run/block when it gets SIGUSR2.
@@ -150,16 +148,13 @@ func (c *cluster) blockDisk(host string) (release func()) {
 }
 
 // frozenOrOnlySlow freezes one agent twice, which takes over three minutes. Meanwhile the others have a
-// blocked disk, a slow leave or an earlier version, and must not restart.
+// blocked disk or a slow leave, and must not restart.
 func (c *cluster) frozenOrOnlySlow() {
 	a := &app{cluster: c, name: "forum", port: 8080, hosts: []string{web1}}
 	c.provideImages(web1)
 	a.setUp(webService + workerService)
 	untouched := a.untouched(a.name, web1)
 
-	c.installVersion(beforeWatchdog, db)
-	c.run(edge2, "dpkg -x gossip_"+beforeWatchdog+"_amd64.deb old; sudo install old/usr/bin/gossip /usr/bin/; "+signalAgent+"KILL")
-	c.await(edge2, "curl -f http://127.0.0.1:8500/metrics", `version="v`+beforeWatchdog+`"`)
 	noRestart := c.unchanged(agentRun+"; systemctl is-active gossip", web2, web3, edge, edge2, db)
 	releaseWeb2, releaseWeb3 := c.blockDisk(web2), c.blockDisk(web3)
 	c.run(web2, `for change in 'kv put disk slow' 'tags -set disk=slow' 'service register -name slow -port 1' 'event slow'; do

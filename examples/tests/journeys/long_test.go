@@ -12,7 +12,7 @@ func TestTerraform(t *testing.T)   { runJourney(t, (*cluster).terraformRecipe) }
 func TestShop(t *testing.T)        { runJourney(t, (*cluster).shopJourney) }
 func TestRoutineWork(t *testing.T) { runJourney(t, (*cluster).routineWork) }
 func TestFiles(t *testing.T)       { runJourney(t, (*cluster).filesJourney) }
-func TestContainers(t *testing.T)  { runJourney(t, (*cluster).agentsInContainers, beforeImage) }
+func TestContainers(t *testing.T)  { runJourney(t, (*cluster).agentsInContainers, lastVersion(t)) }
 func TestFromConsul(t *testing.T)  { runJourney(t, (*cluster).moveFromConsul) }
 func TestInvitations(t *testing.T) { runJourney(t, (*cluster).invitations) }
 

@@ -9,9 +9,6 @@ import (
 	"time"
 )
 
-// beforeHeldNames is the last version whose agent stops together with the services of its host.
-const beforeHeldNames = "0.7.0"
-
 // bootLimit is how long Docker waits for names.
 const bootLimit = 30 * time.Second
 
@@ -61,19 +58,19 @@ ExecStart=nft 'add table inet tunnel; add chain inet tunnel in { type filter hoo
 END
 sudo systemctl add-wants multi-user.target wg-quick@mesh no-tunnel; sudo systemctl start wg-quick@mesh`
 
-func TestNames(t *testing.T) { runJourney(t, (*cluster).namesJourney, beforeHeldNames) }
+func TestNames(t *testing.T) { runJourney(t, (*cluster).namesJourney) }
 
 // namesJourney looks up names on web-2 while it boots, shuts down, or has no agent.
 func (c *cluster) namesJourney() {
-	c.startClusterOf(beforeHeldNames, web2, edge)
+	c.startClusterOf(packageVersions(c.T, threeHosts)[0], web2, edge)
 	c.addWeb(web1, web2)
 	c.startDockerOn(web2)
 	c.startLookups(web2, "web-1.node.gossip")
 	c.run(web2, lookupUnit)
 
 	for _, next := range []step{
-		{"before the upgrade", c.namesEndEarly},
-		{"after the upgrade", c.namesOutlastServices},
+		{"without gossip-names", c.namesEndEarly},
+		{"with gossip-names", c.namesOutlastServices},
 		{"VPN", c.bootThroughVPN},
 		{"moved port", c.movedDNSPort},
 		{"only tags", c.agentOfTagsStopsAtOnce},
@@ -152,10 +149,11 @@ func (c *cluster) loggedInOrder(host, first, second string) {
 
 // namesEndEarly shows that the lookups notice the fault.
 func (c *cluster) namesEndEarly() {
+	c.run(web2, "sudo systemctl mask --now gossip-names")
 	c.rebootWithin(bootLimit / 2)
 	for _, source := range []string{"container", "unit"} {
 		if !strings.Contains(c.takeLookups(web2, source), "stopping failed") {
-			c.Errorf("with version %s, no lookup of the %s has failed", beforeHeldNames, source)
+			c.Errorf("without gossip-names.service, no lookup of the %s has failed", source)
 		}
 	}
 }
@@ -163,10 +161,10 @@ func (c *cluster) namesEndEarly() {
 func (c *cluster) namesOutlastServices() {
 	const docker = "systemctl show -p InvocationID docker"
 	before := c.run(web2, docker)
-	c.installVersion(packageVersions(c.T, threeHosts)[0], allHosts...)
+	c.run(web2, "sudo systemctl unmask gossip-names; sudo apt install -y --reinstall ./gossip_"+packageVersions(c.T, threeHosts)[0]+"_amd64.deb")
 	c.await(web2, docker, before)
 	c.run(web2, "gossip dns check 2>&1 | { ! grep warning; }")
-	// The defined service hides the first tag. The second is from an earlier recipe for Prometheus.
+	// The defined service hides the first tag. The second names the agent itself.
 	c.run(web2, "sudo gossip tags set role=web svc:gossip=8500")
 
 	c.rebootWithin(bootLimit / 2)

@@ -4,7 +4,6 @@ package journeys
 
 import (
 	"fmt"
-	"regexp"
 	"testing"
 	"time"
 )
@@ -21,19 +20,18 @@ def ship(number):
         ship_at_once(Order.objects.latest("pk").pk)
 END`
 
-func TestReboots(t *testing.T) { runJourney(t, (*cluster).rebootsJourney, beforeHeldNames) }
+func TestReboots(t *testing.T) { runJourney(t, (*cluster).rebootsJourney, lastVersion(t)) }
 
 // rebootsJourney reboots the web hosts of the shop with the loop of the guide. Both also run a worker.
-// An earlier version sets up web-2, and only its package is upgraded.
+// The last version sets up web-2, and only its package is upgraded.
 func (c *cluster) rebootsJourney() {
 	s := c.newShop()
-	present := packageVersions(c.T, threeHosts)[0]
+	last, present := lastVersion(c.T), packageVersions(c.T, threeHosts)[0]
 	file := "gossip_" + present + "_amd64.deb"
-	c.run(web2, fmt.Sprintf("mv %[1]s present.deb; cp gossip_%[2]s_amd64.deb %[1]s", file, beforeHeldNames))
+	c.run(web2, fmt.Sprintf("mv %[1]s present.deb; cp gossip_%[2]s_amd64.deb %[1]s", file, last))
 	s.provide(slowJobs)
-	newOption := regexp.MustCompile(` -smoke \S+`)
-	s.inFolder(newOption.ReplaceAllString(s.readme("-compose"), ""), web1, web2)
-	c.await(web2, "gossip version", beforeHeldNames)
+	s.inFolder(s.readme("-compose"), web1, web2)
+	c.await(web2, "gossip version", last)
 	c.run(web2, "mv -f present.deb "+file)
 	c.installVersion(present, web2)
 	s.open("v2")

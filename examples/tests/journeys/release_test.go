@@ -64,6 +64,15 @@ func buildProgram(pkg string) error {
 	return err
 }
 
+// lastVersion returns the number of the last release.
+func lastVersion(t *testing.T) string {
+	t.Helper()
+	list, err := os.ReadFile(filepath.Join(root, ".ci/releases"))
+	check(t, err)
+	words := strings.Fields(string(list))
+	return words[len(words)-2]
+}
+
 // earlierRelease returns a folder with a release of .ci/releases. It builds its commit once.
 func earlierRelease(t *testing.T, version string) string {
 	t.Helper()

@@ -21,11 +21,13 @@ const wholeProject = webService + `
 volumes: {data: {}}
 configs: {limits: {content: small}}`
 
-func TestProjectOfVersion5(t *testing.T) { upgradeProject(t, "0.5.0", false) }
-func TestProjectOfVersion6(t *testing.T) { upgradeProject(t, "0.6.0", true) }
+func TestProjectOfVersion5(t *testing.T)    { upgradeProject(t, "0.5.0", false) }
+func TestProjectOfVersion6(t *testing.T)    { upgradeProject(t, "0.6.0", true) }
+func TestProjectOfLastVersion(t *testing.T) { upgradeProject(t, lastVersion(t), true) }
 
-// upgradeProject upgrades, downgrades and upgrades a host. That must touch no container. After each
-// change, a deploy with the same files must pass, and leave the database alone.
+// upgradeProject upgrades a host whose installer has the records of an earlier version. From the last
+// version, it also goes back and up again. That must touch no container. After each change, a deploy
+// with the same files must pass, and leave the database alone.
 func upgradeProject(t *testing.T, earlier string, hasFiles bool) {
 	runJourney(t, func(c *cluster) {
 		c.needCompose2()
@@ -49,7 +51,11 @@ func upgradeProject(t *testing.T, earlier string, hasFiles bool) {
 		}
 		changeVersion := func(version, tag string) {
 			defer a.untouched(a.name, web1)()
-			c.installVersion(version, edge, web1)
+			if earlier == lastVersion(t) {
+				c.installVersion(version, edge, web1)
+			} else {
+				c.installVersionAtOnce(version, edge, web1)
+			}
 			a.deploy(0, tag+options, "Nothing to deploy")
 			a.reportsNothing(time.Now(), edge, a.name)
 		}
@@ -60,13 +66,29 @@ func upgradeProject(t *testing.T, earlier string, hasFiles bool) {
 		changeVersion(present, "v1")
 		c.await(web1, "sudo sh -c '(cd /srv/forum && docker compose ps)'", "forum-db-1")
 		deploy("v2")
-		changeVersion(earlier, "v2")
-		deploy("v3")
-		changeVersion(present, "v3")
+		if earlier == lastVersion(t) {
+			changeVersion(earlier, "v2")
+			deploy("v3")
+			changeVersion(present, "v3")
+		}
 		if !hasFiles {
 			changeToFiles()
 		}
 		deploy("v1")
 		a.deploy(0, "v1"+options, "Nothing to deploy")
 	}, earlier)
+}
+
+// installVersionAtOnce stops all agents first, as an upgrade from a version before the last requires.
+func (c *cluster) installVersionAtOnce(version string, hosts ...string) {
+	c.Helper()
+	for _, host := range hosts {
+		c.run(host, "sudo systemctl stop gossip")
+	}
+	for _, host := range hosts {
+		c.run(host, installCommand(version, host)+"\nsudo systemctl start gossip")
+	}
+	for _, host := range hosts {
+		c.awaitVersion(version, host)
+	}
 }

@@ -4,16 +4,13 @@ import (
 	"time"
 )
 
-// beforeObservations is the last release that does not look at containers after an install.
-const beforeObservations = "0.5.0"
-
 // upgradeAndBack upgrades hosts whose files and containers differ from their last deploy, restarts
 // Docker, and downgrades them. gossip must neither touch a container, nor move traffic.
 func (c *cluster) upgradeAndBack() {
 	c.needCompose2()
 	a := &app{cluster: c, name: "forum", port: 8080, hosts: []string{web1, web2}}
-	present := packageVersions(c.T, threeHosts)[0]
-	c.startClusterOf(beforeObservations, web2, edge)
+	last, present := lastVersion(c.T), packageVersions(c.T, threeHosts)[0]
+	c.startClusterOf(last, web2, edge)
 	c.run(web1, `echo '{"live-restore": true}' | sudo tee /etc/docker/daemon.json`)
 	c.provideImages(a.hosts...)
 	a.setUp(webService + workerService)
@@ -24,8 +21,7 @@ func (c *cluster) upgradeAndBack() {
 	untouched := a.untouched(a.name, a.hosts...)
 	c.installVersion(present, edge, web1)
 	a.lists(a.name, "ready", "v1", web1)
-	a.lists(a.name, "ready", "", web2)
-	a.deploy(1, "-restart", web2)
+	a.lists(a.name, "differs", "v1", web2)
 	c.installVersion(present, web2)
 	a.lists(a.name, "differs", "v1", web2)
 
@@ -54,21 +50,20 @@ func (c *cluster) upgradeAndBack() {
 	a.deploy(0, "v2 -watch 1s")
 	a.runs("v2", "web", "worker")
 	untouched = a.untouched(a.name, a.hosts...)
-	c.installVersion(beforeObservations, allHosts...)
-	a.lists(a.name, "ready", "", a.hosts...)
+	c.installVersion(last, allHosts...)
+	a.lists(a.name, "ready", "v2", a.hosts...)
 	a.keptTraffic()
 	untouched()
 	a.deploy(0, "v3 -watch 1s")
 	a.serves("v3")
 
-	// What the newer installer has saved about v2 is now outdated.
 	untouched = a.untouched(a.name, a.hosts...)
 	c.installVersion(present, allHosts...)
 	a.runs("v3", "web", "worker")
 	untouched()
 }
 
-// startClusterOf starts a cluster of web-1 and other hosts, with an earlier version.
+// startClusterOf starts a cluster of web-1 and other hosts, with a version of gossip.
 func (c *cluster) startClusterOf(version string, others ...string) {
 	c.Helper()
 	c.installVersion(version, web1)
@@ -80,15 +75,24 @@ func (c *cluster) startClusterOf(version string, others ...string) {
 func (c *cluster) installVersion(version string, hosts ...string) {
 	c.Helper()
 	for _, host := range hosts {
-		names := "gossip"
-		if host == edge {
-			names += "{,-lbsync}"
-		}
-		c.run(host, "sudo apt install -y --allow-downgrades ./"+names+"_"+version+"_amd64.deb")
+		c.run(host, installCommand(version, host))
 		if c.secret != "" {
-			c.await(host, "curl -f http://127.0.0.1:8500/readyz http://127.0.0.1:8500/metrics", `version="v`+version+`"`)
+			c.awaitVersion(version, host)
 		}
 	}
+}
+
+func installCommand(version, host string) string {
+	names := "gossip"
+	if host == edge {
+		names += "{,-lbsync}"
+	}
+	return "sudo apt install -y --allow-downgrades ./" + names + "_" + version + "_amd64.deb"
+}
+
+func (c *cluster) awaitVersion(version, host string) {
+	c.Helper()
+	c.await(host, "curl -f http://127.0.0.1:8500/readyz http://127.0.0.1:8500/metrics", `version="v`+version+`"`)
 }
 
 // keptTraffic checks that no request has failed, and that each host has kept getting its turns.

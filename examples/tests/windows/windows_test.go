@@ -18,8 +18,8 @@ import (
 
 const root = "../../.." // of the repository
 
-// TestWindowsService installs the Windows program as a service with the commands of version 0.7.0,
-// and joins it with a Linux agent.
+// TestWindowsService installs the Windows program as a service by hand, without -service, and joins
+// it with a Linux agent.
 func TestWindowsService(t *testing.T) {
 	machine := winetest.Start(t)
 	dir := t.TempDir()
@@ -44,7 +44,7 @@ func TestWindowsService(t *testing.T) {
 	}
 	follow := func(text string) {
 		t.Helper()
-		script := block(t, "testdata/manual-0.7.0.md", text)
+		script := block(t, "testdata/service-by-hand.md", text)
 		check(t, os.WriteFile(filepath.Join(dir, "guide.bat"), []byte(strings.ReplaceAll(script+"\n", "\n", "\r\n")), 0o644))
 		_, err := expect(sh("wine cmd /c guide.bat"), "successfully")
 		check(t, err)
