@@ -107,11 +107,8 @@ func NewKeyring(keys ...*Key) (*Keyring, error) {
 	return r, nil
 }
 
-// Load reads a key file, see Parse. Errors name the file and never contain a secret.
-func Load(file string) (*Keyring, error) { return LoadWith(os.ReadFile, file) }
-
-// LoadWith is Load with another function than os.ReadFile.
-func LoadWith(read func(path string) ([]byte, error), file string) (*Keyring, error) {
+// Load reads a key file with read; see Parse. Errors name the file and never contain a secret.
+func Load(read func(path string) ([]byte, error), file string) (*Keyring, error) {
 	text, err := read(file)
 	if err != nil {
 		return nil, fmt.Errorf("tsig keys: %w", err)

@@ -272,7 +272,7 @@ order */ algorithm hmac-sha512; }; // the end`
 		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		_, err := Load(file)
+		_, err := Load(os.ReadFile, file)
 		if err == nil || !strings.Contains(err.Error(), want) || !strings.Contains(err.Error(), file) {
 			t.Errorf("%q: got %v, want %q", text, err, want)
 		}

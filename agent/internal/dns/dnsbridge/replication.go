@@ -78,7 +78,7 @@ func newReplication(b *Bridge) (*replication, error) {
 func newPeers(cfg config.Replication) (p peers, err error) {
 	p.file = cfg.Keys
 	if p.file != "" {
-		if p.keys, err = tsig.LoadWith(textfile.ReadFile, cfg.Keys); err != nil {
+		if p.keys, err = tsig.Load(textfile.ReadFile, cfg.Keys); err != nil {
 			return p, err
 		}
 	}
