@@ -1,6 +1,7 @@
 package compat
 
 import (
+	"errors"
 	"go/ast"
 	"go/parser"
 	"go/token"
@@ -33,7 +34,7 @@ func TestGoPrograms(t *testing.T) {
 
 	typeErrors := func(b *build) (found []difference) {
 		config := types.Config{Importer: b.load(t, imports...), Error: func(err error) {
-			fault := err.(types.Error)
+			fault, _ := errors.AsType[types.Error](err)
 			name := fileSet.Position(fault.Pos).Filename + ": " + fault.Msg
 			found = append(found, difference{name, "does not compile"})
 		}}
