@@ -31,7 +31,7 @@ func TestGarbageOfGrowthIsReturned(t *testing.T) {
 	running.Go(func() { followHeap(ctx) })
 	kept, temporary := make([]byte, 2*largeRoom), make([]byte, largeRoom)
 	poll := time.Tick(10 * time.Millisecond)
-	for heapBytes("/gc/gogc:percent") == gcPercent { // until followHeap has seen the large heap
+	for heapBytes("/gc/gogc:percent") >= gcPercent { // only a large heap lowers it; a small, busy one raises it
 		runtime.GC()
 		<-poll
 	}
