@@ -86,8 +86,8 @@ type BalancerRequest struct {
 	Services []string // names
 	// Entries are the prefixes of the keys that its templates read. Rollouts on this agent wait for it.
 	Entries []string
-	// Counts, Rates and Reports say that it answers questions with Count, Rates and Report. Set all
-	// three: agents of 0.10.0 ask such questions only then, and later agents ask them in any case.
+	// Counts, Rates and Reports say that it answers questions with Count, Rates and Report. It gets
+	// such questions only then.
 	Counts, Rates, Reports bool
 	// Parts are its backends that have only some instances of a service. Updates take turns in each.
 	Parts []BalancerPart

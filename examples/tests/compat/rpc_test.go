@@ -250,11 +250,6 @@ func (s surface) addUpdate(h *host) {
 	record := h.mustCall("x-gossip-service-update", object{"Service": "api", "MinHealthy": 1})
 	question() // the header
 	asked := question()
-	s["x-gossip-balancer without Reports gets Report"] = fmt.Sprint(asked["Report"] == true)
-	for asked["Report"] == true {
-		question() // the header
-		asked = question()
-	}
 	s.addValue("record x-gossip-balancer", asked)
 	if failure, _ := h.call("x-gossip-balancer-answer", object{"Name": "edge", "ID": asked["ID"], "Done": true}); failure != "" {
 		h.t.Fatalf("RPC x-gossip-balancer-answer: %s", failure)

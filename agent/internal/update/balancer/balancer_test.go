@@ -87,10 +87,6 @@ func newRig(t *testing.T) *rig {
 						Responses: api.ListOf(api.BalancerResponses{Node: "web", Total: 10 * r.reads, Errors: r.reads, Tracked: true, Sent: 15 * r.reads, Waiting: 1})})
 					continue
 				}
-				if q.Report {
-					_ = r.lb.Record(api.BalancerAnswer{Name: "edge", ID: q.ID, Done: true})
-					continue
-				}
 				if first.IsZero() {
 					first = time.Now()
 				}

@@ -49,9 +49,9 @@ func TestRequests(t *testing.T) {
 		}
 		expect("db", "{false [] no load balancer uses db []}")
 		expect("", "{false []")
-		expect("www", "{true []  []}")
+		expect("www", "{true [] load balancer on lb: its program does not count requests")
 		counts("second", api.InstanceRequests{Node: "b", ID: "www"}, api.InstanceRequests{Node: "a", ID: "www", PerSecond: 30})
-		expect("www", "{true [{a www 30 0} {b www 0 0}]  []}")
+		expect("www", "{true [{a www 30 0} {b www 0 0}] load balancer on lb: its program does not count requests")
 		r.detach()
 		counts("edge", api.InstanceRequests{Node: "a", ID: "www", PerSecond: 10, FailedShare: 1})
 		expect("WWW", "{true [{a www 40 0.25} {b www 0 0}]  []}")

@@ -145,7 +145,11 @@ func TestProblemsOnAnotherMember(t *testing.T) {
 		leaving       step = func(w *watched) { _ = w.lb.Leaving() }
 		forget        step = func(w *watched) { _, _ = w.lb.Forget("lb") }
 		rule          step = func(w *watched) { w.rule = true }
-		announces          = func(entries ...string) step {
+		noReports     step = func(w *watched) {
+			w.request = api.BalancerRequest{Name: "edge", Services: []string{"www"}}
+			w.connect()
+		}
+		announces = func(entries ...string) step {
 			return func(w *watched) {
 				w.request = api.BalancerRequest{Name: "edge", Entries: entries, Reports: true}
 				w.connect()
@@ -160,41 +164,44 @@ func TestProblemsOnAnotherMember(t *testing.T) {
 		steps []step
 		want  string
 	}{
-		"all is well":               {[]step{after(600)}, ``},
-		"down for a moment":         {[]step{down, after(28)}, ``},
-		"down":                      {[]step{down, after(35)}, fault},
-		"repaired":                  {[]step{down, after(60), repaired, after(5)}, ``},
-		"repaired in vain":          {[]step{down, after(60), repaired, after(10), down, after(5)}, fault},
-		"two restarts":              {[]step{repeat(2, down, after(4), repaired, after(24)), down, after(3)}, ``},
-		"flaps":                     {[]step{repeat(4, down, after(8), repaired, after(6))}, `fault .* again and again, process.*`},
-		"flaps no more":             {[]step{repeat(9, down, after(8), repaired, after(6)), after(30)}, ``},
-		"warning":                   {[]step{behind, after(35)}, `warn load balancer on lb: out of sync.*`},
-		"waves of a rollout":        {[]step{repeat(9, behind, after(20), repaired, after(4)), behind, after(20)}, ``},
-		"note":                      {[]step{reports(api.LevelOK, "on hold"), after(35)}, `ok load balancer on lb: on hold.*`},
-		"control characters":        {[]step{reports(api.LevelFault, "a\x1b\n"+strings.Repeat("b", 9999)), after(35)}, `[ -~…]{100,600}`},
-		"unknown level":             {[]step{reports("bad", "text"), after(35)}, ``},
-		"lbsync restarts":           {[]step{killed, after(20), connects, after(20)}, ``},
-		"lbsync is stopped":         {[]step{killed, after(35)}, absent},
-		"lbsync is started":         {[]step{killed, after(35), connects, after(3)}, ``},
-		"lbsync crashes repeatedly": {[]step{repeat(5, killed, after(7), connects, after(3))}, `fault .* again and again, gossip-lbsync is not.*`},
-		"lbsync hangs":              {[]step{hangs, after(40)}, `fault .* does not answer its agent.*`},
-		"down, lbsync restarts":     {[]step{down, after(35), killed, after(10)}, fault},
-		"down, lbsync is stopped":   {[]step{down, after(35), killed, after(40)}, absent},
-		"agent restarts":            {[]step{agentRestarts, after(10), connects, after(25)}, ``},
-		"down, agent restarts":      {[]step{down, after(35), agentRestarts, after(3), connects, after(3)}, fault},
-		"repaired by a reboot":      {[]step{down, after(35), agentRestarts, repaired, after(3), connects, after(3)}, ``},
-		"boot without lbsync":       {[]step{agentRestarts, after(35)}, absent},
-		"removed":                   {[]step{killed, after(35), forget, after(60)}, ``},
-		"stopped for a day":         {[]step{killed, after(25 * 3600)}, absent},
-		"withdrawn":                 {[]step{killed, after(35), announces(), killed}, ``},
-		"withdrawn, agent restarts": {[]step{announces(), killed, agentRestarts, after(60)}, ``},
-		"template is stopped":       {[]step{announces("app/"), killed, after(35)}, absent},
-		"template expires":          {[]step{announces("app/"), killed, after(25 * 3600)}, ``},
-		"host reboots":              {[]step{failed, after(25)}, ``},
-		"host is dead":              {[]step{failed, after(30)}, `fault load balancer on lb: its member has failed -> .*forget-balancer lb.*`},
-		"only the agent left":       {[]step{leaving, left, after(30)}, `fault .* has left the cluster.*`},
-		"host left":                 {[]step{down, after(35), killed, leaving, left, after(60)}, ``},
-		"ignores a rule":            {[]step{rule}, `warn load balancer on lb: it ignores the failover rule of www -> on lb, set failover.*`},
+		"program without reports":      {[]step{noReports, rule, after(600)}, ``},
+		"it replaces one with a fault": {[]step{down, after(35), noReports, after(3)}, ``},
+		"it is stopped":                {[]step{noReports, killed, after(35)}, absent},
+		"all is well":                  {[]step{after(600)}, ``},
+		"down for a moment":            {[]step{down, after(28)}, ``},
+		"down":                         {[]step{down, after(35)}, fault},
+		"repaired":                     {[]step{down, after(60), repaired, after(5)}, ``},
+		"repaired in vain":             {[]step{down, after(60), repaired, after(10), down, after(5)}, fault},
+		"two restarts":                 {[]step{repeat(2, down, after(4), repaired, after(24)), down, after(3)}, ``},
+		"flaps":                        {[]step{repeat(4, down, after(8), repaired, after(6))}, `fault .* again and again, process.*`},
+		"flaps no more":                {[]step{repeat(9, down, after(8), repaired, after(6)), after(30)}, ``},
+		"warning":                      {[]step{behind, after(35)}, `warn load balancer on lb: out of sync.*`},
+		"waves of a rollout":           {[]step{repeat(9, behind, after(20), repaired, after(4)), behind, after(20)}, ``},
+		"note":                         {[]step{reports(api.LevelOK, "on hold"), after(35)}, `ok load balancer on lb: on hold.*`},
+		"control characters":           {[]step{reports(api.LevelFault, "a\x1b\n"+strings.Repeat("b", 9999)), after(35)}, `[ -~…]{100,600}`},
+		"unknown level":                {[]step{reports("bad", "text"), after(35)}, ``},
+		"lbsync restarts":              {[]step{killed, after(20), connects, after(20)}, ``},
+		"lbsync is stopped":            {[]step{killed, after(35)}, absent},
+		"lbsync is started":            {[]step{killed, after(35), connects, after(3)}, ``},
+		"lbsync crashes repeatedly":    {[]step{repeat(5, killed, after(7), connects, after(3))}, `fault .* again and again, gossip-lbsync is not.*`},
+		"lbsync hangs":                 {[]step{hangs, after(40)}, `fault .* does not answer its agent.*`},
+		"down, lbsync restarts":        {[]step{down, after(35), killed, after(10)}, fault},
+		"down, lbsync is stopped":      {[]step{down, after(35), killed, after(40)}, absent},
+		"agent restarts":               {[]step{agentRestarts, after(10), connects, after(25)}, ``},
+		"down, agent restarts":         {[]step{down, after(35), agentRestarts, after(3), connects, after(3)}, fault},
+		"repaired by a reboot":         {[]step{down, after(35), agentRestarts, repaired, after(3), connects, after(3)}, ``},
+		"boot without lbsync":          {[]step{agentRestarts, after(35)}, absent},
+		"removed":                      {[]step{killed, after(35), forget, after(60)}, ``},
+		"stopped for a day":            {[]step{killed, after(25 * 3600)}, absent},
+		"withdrawn":                    {[]step{killed, after(35), announces(), killed}, ``},
+		"withdrawn, agent restarts":    {[]step{announces(), killed, agentRestarts, after(60)}, ``},
+		"template is stopped":          {[]step{announces("app/"), killed, after(35)}, absent},
+		"template expires":             {[]step{announces("app/"), killed, after(25 * 3600)}, ``},
+		"host reboots":                 {[]step{failed, after(25)}, ``},
+		"host is dead":                 {[]step{failed, after(30)}, `fault load balancer on lb: its member has failed -> .*forget-balancer lb.*`},
+		"only the agent left":          {[]step{leaving, left, after(30)}, `fault .* has left the cluster.*`},
+		"host left":                    {[]step{down, after(35), killed, leaving, left, after(60)}, ``},
+		"ignores a rule":               {[]step{rule}, `warn load balancer on lb: it ignores the failover rule of www -> on lb, set failover.*`},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

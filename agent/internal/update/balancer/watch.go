@@ -81,7 +81,11 @@ func (b *Balancers) publishProblems() bool {
 	return b.watching
 }
 
-func (l *local) askForReport() { l.pass(api.BalancerQuestion{ID: l.reportID, Report: true}) }
+func (l *local) askForReport() {
+	if l.Reports {
+		l.pass(api.BalancerQuestion{ID: l.reportID, Report: true})
+	}
+}
 
 // problems returns the present problems of a load balancer: normally the last report of its process.
 // If the process is disconnected or does not report, that silence is the problem. l is nil if the
@@ -93,6 +97,8 @@ func (l *local) problems(published []api.BalancerProblem, now time.Time) []api.B
 		silence.Code = codeAbsent
 		silence.Text = "gossip-lbsync is not connected to its agent, so the load balancer follows no changes"
 		silence.Remedy = "start gossip-lbsync, and read its log if that fails"
+	case !l.Reports: // a program of the user need not report
+		return nil
 	case now.Sub(l.reported) > reportLife:
 		silence.Code = codeSilent
 		silence.Text = "gossip-lbsync does not answer its agent, so the load balancer may follow no changes"

@@ -124,12 +124,13 @@ const problem = p => el('li.finding', null, statusLabel(p.level),
   el('div', null, p.text, p.remedy && el('span.detail', null, '→ ' + p.remedy)));
 
 /** @type {(b: Balancer) => string} */
-const balancerLevel = b => ['fault', 'warn'].find(level => b.problems.some(p => p.level === level)) ?? 'ok';
+const balancerLevel = b => ['fault', 'warn'].find(level => b.problems.some(p => p.level === level)) ?? (b.reports ? 'ok' : 'unknown');
 
 /** @type {(b: Balancer) => HTMLElement} */
 const balancer = b => el('li.finding', null, statusLabel(balancerLevel(b)), el('div', null,
   el('a', {href: link('members', b.node)}, b.node), el('span.mono', {title: 'state_dir of gossip-lbsync'}, ` ${b.name}`),
-  b.problems.map(p => [el('pre', null, p.text), p.remedy && el('span.detail', null, '→ ' + p.remedy)])));
+  b.problems.map(p => [el('pre', null, p.text), p.remedy && el('span.detail', null, '→ ' + p.remedy)]),
+  !b.reports && el('span.detail', null, 'Its program reports no faults.')));
 
 /** Shows a text with a button that copies it. */
 function copyable(label, text) {
