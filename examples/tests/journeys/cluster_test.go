@@ -14,7 +14,8 @@ func (c *cluster) operations() {
 		run  func()
 	}{
 		{"set-up", c.setUp}, {"again", c.again}, {"upgrade", c.upgrade},
-		{"rejected settings", c.rejectedSettings}, {"reinstall", c.reinstall}, {"agent as root", c.agentAsRoot},
+		{"rejected settings", c.rejectedSettings}, {"rejected drop-ins", c.rejectedDropIns},
+		{"reinstall", c.reinstall}, {"agent as root", c.agentAsRoot},
 		{"encryption", c.encryption}, {"permissions", c.permissions},
 		{"monitoring", c.monitoring}, {"backup", c.backup}, {"troubleshooting", c.troubleshooting},
 		{"rollouts", c.rollouts}, {"restart", c.restart}, {"handlers", c.handlers}, {"waves", c.waves},

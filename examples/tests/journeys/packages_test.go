@@ -1,6 +1,9 @@
 package journeys
 
-import "fmt"
+import (
+	"fmt"
+	"path"
+)
 
 // installBoth returns a command that installs both packages.
 func (c *cluster) installBoth() string {
@@ -18,6 +21,40 @@ func (c *cluster) rejectedSettings() {
 	if c.run(edge, process) == before {
 		c.Error("the upgrade has not restarted gossip-lbsync")
 	}
+}
+
+// rejectedDropIns upgrades each program while a drop-in gives it a file with a removed setting.
+func (c *cluster) rejectedDropIns() {
+	for _, p := range []struct{ unit, command, setting, cause string }{
+		{
+			"gossip", "gossip agent -config-dir=/etc/gossip/agent.d -config-file=/etc/gossip/own.hcl",
+			"handler_concurrency = 2", "the old one keeps running",
+		},
+		{
+			"gossip-lbsync", "gossip-lbsync run -config /etc/gossip/lbsync.hcl -config=/etc/gossip/own.hcl",
+			"guard {\n  flap {}\n}", "flap",
+		},
+	} {
+		dropIn := "/etc/systemd/system/" + p.unit + ".service.d/own.conf"
+		restart := "sudo systemctl daemon-reload; sudo systemctl restart " + p.unit
+		process := "systemctl show -p InvocationID -p ActiveState " + p.unit
+		c.install(edge, "/etc/gossip/own.hcl", "# no settings")
+		c.run(edge, "sudo mkdir -p "+path.Dir(dropIn))
+		c.install(edge, dropIn, "[Service]\nExecStart=\nExecStart=/usr/bin/"+p.command)
+		before := c.run(edge, restart+"; "+process)
+
+		c.install(edge, "/etc/gossip/own.hcl", p.setting)
+		c.await(edge, "! "+c.installBoth()+" --reinstall", p.cause)
+		c.await(edge, process, before)
+
+		c.install(edge, "/etc/gossip/own.hcl", "# no settings")
+		c.run(edge, c.installBoth())
+		if c.run(edge, process) == before {
+			c.Errorf("the upgrade has not restarted %s", p.unit)
+		}
+		c.run(edge, "sudo rm /etc/gossip/own.hcl "+dropIn+"; "+restart)
+	}
+	c.healthy()
 }
 
 // reinstall removes the packages and installs them again. Each unit must return to its state.
