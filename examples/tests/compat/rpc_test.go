@@ -1,7 +1,6 @@
 package compat
 
 import (
-	"fmt"
 	"go/constant"
 	"go/types"
 	"maps"
