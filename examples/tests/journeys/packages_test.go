@@ -32,7 +32,7 @@ func (c *cluster) rejectedDropIns() {
 		},
 		{
 			"gossip-lbsync", "gossip-lbsync run -config /etc/gossip/lbsync.hcl -config=/etc/gossip/own.hcl",
-			"guard {\n  flap {}\n}", "flap",
+			"service \"own\" {\n  guard {\n    flap {}\n  }\n}", "flap is no longer supported",
 		},
 	} {
 		dropIn := "/etc/systemd/system/" + p.unit + ".service.d/own.conf"
