@@ -52,7 +52,8 @@ func (c *cluster) rejectedDropIns() {
 		if c.run(edge, process) == before {
 			c.Errorf("the upgrade has not restarted %s", p.unit)
 		}
-		c.run(edge, "sudo rm /etc/gossip/own.hcl "+dropIn+"; "+restart)
+		c.run(edge, "sudo rm /etc/gossip/own.hcl "+dropIn+"; sudo rmdir --ignore-fail-on-non-empty "+path.Dir(dropIn))
+		c.run(edge, restart)
 	}
 	c.healthy()
 }
