@@ -183,7 +183,7 @@ func (c *crowd) answer(member string, r wire.Request, limit int) []byte {
 		}
 		// Without a body, answer that the kind is unknown. A refusal of a request for a digest would
 		// keep the agent from becoming ready. KindEntry succeeds even without a body, which shows
-		// the agent that the member maintains its services.
+		// an agent of 0.10.0 that the member maintains its services.
 		if a.Body == nil && r.Kind != peer.KindEntry {
 			a.Status = wire.StatusUnknownKind
 		}
