@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net/netip"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -39,9 +38,9 @@ func TestOldEventAfterPartition(t *testing.T) {
 		coalesce         bool
 		newer            []string
 		isolation        time.Duration
-		others, isolated string // "|" separates alternatives
+		others, isolated string
 	}{
-		"coalescing":                    {true, []string{"v2", "v3"}, time.Minute, "v2 v3", "v1 v2 v3|v1 v3"},
+		"coalescing":                    {true, []string{"v2", "v3"}, time.Minute, "v2 v3", "v1 v2 v3"},
 		"coalescing, same Lamport time": {true, []string{"v2"}, time.Minute, "v2", "v1 v2"},
 		"coalescing, short partition":   {true, []string{"v2"}, 0, "v2", "v1 v2"},
 		"no coalescing":                 {false, []string{"v2", "v3"}, time.Minute, "v2 v3 v1(late)", "v1 v2 v3"},
@@ -72,7 +71,7 @@ func TestOldEventAfterPartition(t *testing.T) {
 					if name == inmemory.Name(3) {
 						want = tt.isolated
 					}
-					if got := deploys(c); !slices.Contains(strings.Split(want, "|"), got) {
+					if got := deploys(c); got != want {
 						t.Errorf("%s ran %q, want %q", name, got, want)
 					}
 				}

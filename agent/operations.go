@@ -74,8 +74,8 @@ func (a *Agent) View() *view.Store {
 	return a.cluster.View()
 }
 
-// UserEvent sends a user event to all members, this one included. With coalesce, receivers may
-// deliver only the newest of several events with the same name. Name and payload together are
+// UserEvent sends a user event to all members, this one included. With coalesce, receivers merge
+// equal events, and skip this one after a newer event of its name. Name and payload together are
 // limited (user_event_size_limit).
 func (a *Agent) UserEvent(name string, payload []byte, coalesce bool) error {
 	return a.session().UserEvent(name, payload, coalesce)

@@ -100,8 +100,9 @@ func (c *Client) ForceLeave(ctx context.Context, node string, prune bool) error 
 	return c.call(ctx, api.CommandForceLeave, api.ForceLeaveRequest{Node: node, Prune: prune}, nil)
 }
 
-// UserEvent sends a user event. With coalesce, receivers may skip all but the newest event of this
-// name. Name and payload together may have 512 bytes, unless the agent is configured otherwise.
+// UserEvent sends a user event. With coalesce, receivers merge equal events, and skip this one after
+// a newer event of its name. Name and payload together may have 512 bytes, unless the agent is
+// configured otherwise.
 func (c *Client) UserEvent(ctx context.Context, name string, payload []byte, coalesce bool) error {
 	return c.call(ctx, api.CommandEvent, api.EventRequest{Name: name, Payload: payload, Coalesce: coalesce}, nil)
 }

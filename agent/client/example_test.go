@@ -87,7 +87,7 @@ func ExampleClient_UserEvent() {
 		log.Fatal(err)
 	}
 
-	const coalesce = false // deliver each event, not only the newest with this name
+	const coalesce = false // deliver each event, also a repeat
 	if err := c.UserEvent(ctx, "flush-cache", []byte("/products"), coalesce); err != nil {
 		log.Fatal(err)
 	}

@@ -44,7 +44,7 @@ func onTerminal(t *testing.T, args ...string) string {
 func TestTerminalAndPipe(t *testing.T) {
 	t.Parallel()
 	const raw, shown = "a\x1b]0;x\a\u009b\x9b\rb\tc", `a\x1b]0;x\a\u009b\x9b\rb` + "\tc"
-	rpc, _ := startAgent(t, "gossip", "alpha", "-tag", "svc:web=80", "-event-handler", "query:echo=cat",
+	rpc, _ := startAgent(t, "gossip", "alpha", "-tag", "svc:web=80", "-event-handler", "query:echo=cat", "-event-handler", "user=true",
 		"-encrypt", "T9jncgl9mbLus+baTTa7q7nPSUrXwbDi2dhbtqir37s=")
 	run := func(args ...string) (terminal, pipe string) {
 		args = append(args, "-rpc-addr", rpc)

@@ -27,8 +27,8 @@ func (c *Cluster) announceTags(tags map[string]string, meta []byte) error {
 	return c.gossip.UpdateMeta(meta, c.cfg.BroadcastTimeout)
 }
 
-// UserEvent sends a user event to all members, this one included. With coalesce, receivers may
-// deliver only the newest of several events with the same name. Name and payload together are
+// UserEvent sends a user event to all members, this one included. With coalesce, receivers merge
+// equal events, and skip this one after a newer event of its name. Name and payload together are
 // limited (user_event_size_limit).
 func (c *Cluster) UserEvent(ctx context.Context, name string, payload []byte, coalesce bool) (*event.User, error) {
 	return c.core.UserEvent(ctx, state.UserEvent{Name: name, Payload: payload, Coalesce: coalesce})

@@ -1,6 +1,8 @@
 package event
 
 import (
+	"bytes"
+	"cmp"
 	"maps"
 
 	"github.com/gossip/gossip/agent/internal/wire/lamport"
@@ -12,19 +14,23 @@ const MaxLateness = 8192
 
 // stamp is the place of a user event among those of its name.
 type stamp struct {
-	ltime lamport.Time
-	sent  uint64
+	ltime   lamport.Time
+	sent    uint64
+	payload []byte
 }
 
-func (e *User) stamp() stamp { return stamp{e.LTime, e.Sent} }
+func (e *User) stamp() stamp { return stamp{e.LTime, e.Sent, e.Payload} }
 
 // before reports whether an event is older than another one. The two sides of a partition use the
-// same Lamport times, so the clocks of the senders decide a tie.
+// same Lamport times, so the clocks of the senders decide a tie, and then the payloads.
 func (s stamp) before(other stamp) bool {
 	if s.ltime != other.ltime {
 		return s.ltime < other.ltime
 	}
-	return s.sent != 0 && s.sent < other.sent
+	if s.sent == 0 { // without the clock, the order is unknown
+		return false
+	}
+	return cmp.Or(cmp.Compare(s.sent, other.sent), bytes.Compare(s.payload, other.payload)) < 0
 }
 
 type newestUser struct {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"slices"
+	"strings"
 	"testing"
 )
 
@@ -51,8 +52,8 @@ func TestMixedEvents(t *testing.T) {
 			}
 		}
 
-		// Of coalesced events that arrive together, only the newest is handled. On a busy machine,
-		// this may need several attempts.
+		// Of coalesced events that arrive together, Serf handles only the newest, and gossip all. On a
+		// busy machine, this may need several attempts.
 		for _, a := range agents {
 			round := 0
 			m.eventually(func() error {
@@ -71,10 +72,15 @@ func TestMixedEvents(t *testing.T) {
 					})
 				}
 				for _, b := range agents {
-					for _, line := range lines(m.stage.Path(b.Name + ".user")) {
-						if line == name+" 1" || line == name+" 2" {
-							return fmt.Errorf("%s was also told %q", b.Name, line)
-						}
+					want := []string{name + " 1", name + " 2", name + " 3"}
+					if strings.HasPrefix(b.Name, "serf") {
+						want = want[2:]
+					}
+					got := slices.DeleteFunc(lines(m.stage.Path(b.Name+".user")), func(line string) bool {
+						return !strings.HasPrefix(line, name+" ")
+					})
+					if !slices.Equal(got, want) {
+						return fmt.Errorf("%s has handled %q, want %q", b.Name, got, want)
 					}
 				}
 				return nil

@@ -29,9 +29,9 @@ const (
 	briefWait = 5 * time.Second
 )
 
-const descCoalesce = "Whether a newer event of this name replaces this one. If true, a member never handles it after " +
-	"a newer one, and may handle only the last of several. Use it if only the last one " +
-	"matters. Defaults to `false`."
+const descCoalesce = "Whether a member skips this event if it has already handled a newer one of this name. " +
+	"If true, repeats with the same payload also merge. Use it if an older event must never follow a newer " +
+	"one. Defaults to `false`."
 
 // eventAttributes returns the attributes that the resource and the action define in the same way.
 func eventAttributes() map[string]schema.Attribute {

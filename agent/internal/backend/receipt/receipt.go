@@ -244,7 +244,7 @@ func (t *Store) Find(id ID) api.EventReceipt {
 		// A later event has reached the handlers, so this one was dropped.
 		r.Status = api.ReceiptLost
 	case rec.coalesce && rec.id.LTime < t.newest[rec.name]:
-		// A newer event with the same name has reached the handlers in its place.
+		// A newer, equal event has reached the handlers in its place.
 		r.Status = api.ReceiptSuperseded
 	default:
 		r.Status = api.ReceiptWaiting

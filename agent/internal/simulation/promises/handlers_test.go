@@ -189,11 +189,11 @@ func (v *verdict) checkDelivery() {
 		if !e.owed[h] || e.ran[h] || !v.o.links[e.sender].horizon.After(e.at.Add(coalesceDelay+time.Second)) {
 			continue
 		}
+		// All payloads differ, so only a late event is skipped. That of the host itself is never late.
 		instead := func(other *event) bool {
-			return e.coalesce && other.coalesce && !slices.Contains(e.follows, other) &&
-				(other.ran[h] || time.Since(other.at) < spreadBound)
+			return e.coalesce && other.coalesce && other.ran[h] && !slices.Contains(e.follows, other)
 		}
-		if !slices.ContainsFunc(v.events, instead) {
+		if h == e.sender || !slices.ContainsFunc(v.events, instead) {
 			v.add("events: lost", "has not run %v", e)
 		}
 	}
