@@ -10,7 +10,7 @@ require (
 	github.com/hashicorp/terraform-plugin-go v0.31.0
 	github.com/hashicorp/terraform-plugin-log v0.11.0
 	github.com/hashicorp/terraform-plugin-testing v1.16.0
-	github.com/gossip/gossip/agent v0.0.0-20270105131101-dda9821ee64b
+	github.com/gossip/gossip/agent v0.0.0-20270105131904-95c6e6da7d03
 )
 
 require (
