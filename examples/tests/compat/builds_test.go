@@ -77,7 +77,7 @@ func findBuilds() error {
 	}
 	lines := contentLines(string(list))
 	for i, line := range lines {
-		number, commit, ok := strings.Cut(line, " ")
+		number, _, ok := strings.Cut(line, " ")
 		if !ok {
 			return fmt.Errorf(".ci/releases has the line %q; want NUMBER COMMIT", line)
 		}
@@ -86,7 +86,7 @@ func findBuilds() error {
 		if !selected {
 			continue
 		}
-		b, err := buildRelease(root, number, commit)
+		b, err := buildRelease(root, number)
 		if err != nil {
 			return err
 		}
@@ -104,47 +104,18 @@ func (b *build) since(number string) bool {
 	return b == tree || slices.Index(numbers, b.name) >= slices.Index(numbers, number)
 }
 
-// buildRelease builds a commit with its own Makefile, unless the cache has it.
-func buildRelease(repository, number, commit string) (*build, error) {
-	out, err := exec.Command("git", "-C", repository, "rev-parse", "--verify", commit+"^{commit}").CombinedOutput()
+// buildRelease returns a release of a repository, which it builds unless the cache has it.
+func buildRelease(repository, number string) (*build, error) {
+	var log strings.Builder
+	cmd := exec.Command(filepath.Join(tree.src, ".ci/earlier"), number)
+	cmd.Dir = repository
+	cmd.Stderr = &log
+	out, err := cmd.Output()
 	if err != nil {
-		return nil, fmt.Errorf("release %s of .ci/releases is not in the history of %s; "+
-			"use a full clone, or run 'git fetch --unshallow' (%w: %s)", number, repository, err, out)
+		return nil, fmt.Errorf("release %s: %w\n%s", number, err, &log)
 	}
-	commit = strings.TrimSpace(string(out))
-	cache, err := os.UserCacheDir()
-	if err != nil {
-		return nil, err
-	}
-	dir := filepath.Join(cache, "gossip", "release-"+commit)
-	b := &build{number, dir, filepath.Join(dir, "bin")}
-	if _, err := os.Stat(dir); err == nil {
-		return b, nil
-	}
-	fmt.Fprintf(os.Stderr, "building release %s into %s, once\n", b.name, dir)
-	partial := fmt.Sprintf("%s.%d", dir, os.Getpid())
-	if err := os.MkdirAll(partial, 0o755); err != nil {
-		return nil, err
-	}
-	defer os.RemoveAll(partial)
-	archive := filepath.Join(partial, "source.tar")
-	for _, args := range [][]string{
-		{"git", "-C", repository, "archive", "-o", archive, commit},
-		{"tar", "-xf", archive},
-		{"rm", archive},
-		{"make", "build", "VERSION=v" + number, "COMMIT=" + commit},
-	} {
-		cmd := exec.Command(args[0], args[1:]...)
-		cmd.Dir, cmd.Env = partial, goEnv(partial)
-		if out, err := cmd.CombinedOutput(); err != nil {
-			return nil, fmt.Errorf("release %s: %v: %w\n%s", b.name, args, err, out)
-		}
-	}
-	// Another run may have built the same release in the meantime.
-	if err := os.Rename(partial, dir); err != nil && !errors.Is(err, os.ErrExist) {
-		return nil, err
-	}
-	return b, nil
+	dir := strings.TrimSpace(string(out))
+	return &build{number, dir, filepath.Join(dir, "bin")}, nil
 }
 
 // goEnv selects the workspace of a checkout: its go.mod files may pin siblings at older commits.
@@ -162,7 +133,9 @@ func own(path ...string) string {
 func TestMissingHistory(t *testing.T) {
 	dir := t.TempDir()
 	must(t, exec.Command("git", "init", dir).Run())
-	if _, err := buildRelease(dir, previous.name, strings.Repeat("1", 40)); err == nil || !strings.Contains(err.Error(), "git fetch --unshallow") {
+	must(t, os.Mkdir(filepath.Join(dir, ".ci"), 0o755))
+	must(t, os.WriteFile(filepath.Join(dir, ".ci/releases"), []byte("1.0.0 "+strings.Repeat("1", 40)+"\n"), 0o644))
+	if _, err := buildRelease(dir, "1.0.0"); err == nil || !strings.Contains(err.Error(), "git fetch --unshallow") {
 		t.Errorf("got %v, want the advice to fetch the history", err)
 	}
 }
