@@ -27,8 +27,8 @@ import (
 type section struct {
 	name  string
 	tests []test
-	// A long section needs all memory and processors for most of an hour, so it runs only if it is named.
-	// Its results are only printed, so that the page stays the result of one run.
+	// A long section repeats others, or needs the whole machine for most of an hour. So it runs only if
+	// it is named. Its results are only printed, so that the page stays the result of one run.
 	long bool
 }
 
@@ -50,6 +50,7 @@ var sections = []section{
 		name: "events",
 		tests: []test{
 			{"few", (*bench).testFewEvents},
+			{"handlers", (*bench).testHandlers},
 			{"event", (*bench).testEvents},
 			{"rate", (*bench).testRates},
 			{"missed", (*bench).testMissed},
@@ -85,6 +86,7 @@ var sections = []section{
 		name: "entries",
 		tests: []test{
 			{"spread", (*bench).testSpread},
+			{"commands", (*bench).testWrites},
 			{"return", (*bench).testReturn},
 			{"new", (*bench).testNew},
 			{"writes", (*bench).testWriteRate},
@@ -115,6 +117,15 @@ var sections = []section{
 	},
 	{name: "balancers", tests: []test{{"haproxy", testBalancer("HAProxy")}, {"nginx", testBalancer("nginx")}}},
 	{name: "sync", tests: []test{{"external", (*bench).testSync}}},
+	{
+		name: "versions",
+		long: true,
+		tests: []test{
+			{"small-versions", besideLastRelease((*bench).testSmallStorm)},
+			{"large-versions", besideLastRelease((*bench).testLargeStorm)},
+			{"spread-versions", besideLastRelease((*bench).testSpread)},
+		},
+	},
 	{
 		name: "scale",
 		long: true,

@@ -5,7 +5,6 @@ package bench
 import (
 	"errors"
 	"fmt"
-	"os/exec"
 	"time"
 )
 
@@ -36,10 +35,7 @@ func (b *bench) testCalls() error {
 				_, err := a.rpc.Stats(c.ctx)
 				return err
 			}),
-			measure("the whole command `members`", 50, func() error {
-				args := []string{"members", "-rpc-addr=" + a.rpcAddr.String()}
-				return exec.CommandContext(c.ctx, c.kind.path, args...).Run() //nolint:gosec // the measured program
-			}),
+			measure("the whole command `members`", 50, func() error { return c.run(a, "members") }),
 		)
 	}))
 }
