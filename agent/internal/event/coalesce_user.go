@@ -1,7 +1,6 @@
 package event
 
 import (
-	"bytes"
 	"cmp"
 	"maps"
 	"slices"
@@ -58,7 +57,7 @@ func (h *userHold) add(now time.Time, e *User) bool {
 	if equal == nil {
 		h.held++
 	}
-	if equal == nil || compareUsers(equal, e) < 0 {
+	if equal == nil || equal.stamp().compare(e.stamp()) < 0 {
 		h.byName[e.Name][key.payload] = e
 	}
 
@@ -119,20 +118,9 @@ func (h *userHold) flush(out []Event) []Event {
 
 // appendInOrder sorts events, and appends them to out.
 func appendInOrder(out []Event, events []*User) []Event {
-	slices.SortFunc(events, compareUsers)
+	slices.SortFunc(events, func(a, b *User) int { return a.stamp().compare(b.stamp()) })
 	for _, e := range events {
 		out = append(out, e)
 	}
 	return out
-}
-
-// compareUsers gives the same order on all members, even if two senders have used the same Lamport
-// time in the same millisecond.
-func compareUsers(a, b *User) int {
-	return cmp.Or(
-		cmp.Compare(a.LTime, b.LTime),
-		cmp.Compare(a.Sent, b.Sent),
-		cmp.Compare(a.Name, b.Name),
-		bytes.Compare(a.Payload, b.Payload),
-	)
 }

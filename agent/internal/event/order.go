@@ -12,25 +12,31 @@ import (
 // the maximum rate. On a busy host, packets can arrive this late.
 const MaxLateness = 8192
 
-// stamp is the place of a user event among those of its name.
+// stamp is the place of a user event in the order of all.
 type stamp struct {
 	ltime   lamport.Time
 	sent    uint64
+	name    string
 	payload []byte
 }
 
-func (e *User) stamp() stamp { return stamp{e.LTime, e.Sent, e.Payload} }
+func (e *User) stamp() stamp { return stamp{e.LTime, e.Sent, e.Name, e.Payload} }
 
-// before reports whether an event is older than another one. The two sides of a partition use the
-// same Lamport times, so the clocks of the senders decide a tie, and then the payloads.
+// compare gives the same order on all members. The two sides of a partition use the same Lamport
+// times, so the clocks of the senders decide a tie, and then the content.
+func (s stamp) compare(other stamp) int {
+	return cmp.Or(
+		cmp.Compare(s.ltime, other.ltime),
+		cmp.Compare(s.sent, other.sent),
+		cmp.Compare(s.name, other.name),
+		bytes.Compare(s.payload, other.payload),
+	)
+}
+
+// before reports whether an event is known to be older than another one.
 func (s stamp) before(other stamp) bool {
-	if s.ltime != other.ltime {
-		return s.ltime < other.ltime
-	}
-	if s.sent == 0 { // without the clock, the order is unknown
-		return false
-	}
-	return cmp.Or(cmp.Compare(s.sent, other.sent), bytes.Compare(s.payload, other.payload)) < 0
+	tieWithoutClock := s.ltime == other.ltime && s.sent == 0
+	return !tieWithoutClock && s.compare(other) < 0
 }
 
 type newestUser struct {
