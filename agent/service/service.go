@@ -70,8 +70,8 @@ type Instance struct {
 	Resolved []string `json:"resolved,omitempty"`
 	// Flapping means that its checks fail and recover too often. Status is still their real result.
 	Flapping bool `json:"flapping,omitempty"`
-	// KeepCritical means that it is critical, but gets traffic if no other instance can serve: it
-	// passed within the time keep_critical of its service, or it has recently TimedOut.
+	// KeepCritical means that it is critical, but gets traffic if no other instance can serve: it passed
+	// within its keep_critical, has recently TimedOut, or has only scripts that warn and a closed port.
 	KeepCritical bool `json:"keep_critical,omitempty"`
 	// TimedOut means that it is critical, and its checks have only timed out since they passed. It is
 	// set only for checks with just a path or a port, and only if the service sets no keep_critical.

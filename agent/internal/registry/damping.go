@@ -83,7 +83,7 @@ func (r *Registry) damp(now time.Time, services []Service) (due time.Time) {
 		if flapping {
 			dueBy(until)
 		}
-		if s.Instance.KeepCritical {
+		if s.Instance.KeepCritical && !r.keptForClosedPort(s.Instance.Status, s.Service, s.Checks) {
 			dueBy(s.keptUntil())
 		}
 	}

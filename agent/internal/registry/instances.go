@@ -105,17 +105,22 @@ const (
 
 // reported is the part of a result that instances show.
 type reported struct {
-	status   service.Status
-	output   string
-	since    time.Time
-	timedOut bool
+	status     service.Status
+	output     string
+	since      time.Time
+	timedOut   bool
+	portClosed bool
+}
+
+func reportedOf(r *check.Result) reported {
+	return reported{r.Status, r.Output, r.Since, r.TimedOut(), r.PortClosed}
 }
 
 // Changed publishes a new result of a check, unless a refresh has already included it. Right after a
 // refresh, it first waits for further results. It is the function for check.Config.Changed.
 func (r *Registry) Changed(id string, result check.Result) {
 	r.publishing.Lock()
-	known := r.reported[id] == reported{result.Status, result.Output, result.Since, result.TimedOut()}
+	known := r.reported[id] == reportedOf(&result)
 	pause := time.Until(r.pauseEnd)
 	r.publishing.Unlock()
 	if !known {
@@ -145,7 +150,7 @@ func (r *Registry) refresh() {
 	r.reported = make(map[string]reported, len(checks))
 	for i := range checks {
 		c := &checks[i]
-		r.reported[c.ID] = reported{c.Result.Status, c.Output, c.Since, c.TimedOut()}
+		r.reported[c.ID] = reportedOf(&c.Result)
 	}
 	r.pauseEnd = time.Now().Add(min(time.Duration(len(services))*pausePerService, maxPause))
 
@@ -200,7 +205,7 @@ func (r *Registry) refreshOne(c Check) bool {
 	r.last[s.ID] = i
 	r.mu.Unlock()
 
-	r.reported[c.ID] = reported{c.Result.Status, c.Output, c.Since, c.TimedOut()}
+	r.reported[c.ID] = reportedOf(&c.Result)
 	if !i.Equal(r.published[at]) {
 		r.published = slices.Clone(r.published)
 		r.published[at] = i
@@ -269,9 +274,13 @@ func (r *Registry) instance(s definition.Service, checks []Check) service.Instan
 		i.Since = time.Now().UTC().Truncate(time.Second)
 	}
 
-	// A critical instance may stay as a last resort: by keep_critical, or if it has only timed out.
+	// A critical instance may stay as a last resort: by keep_critical, if it has only timed out, or if
+	// its scripts only warn.
 	i.KeepCritical = known && keepCritical(s, last, i) && !r.unmeasured(checks)
 	r.keepTimedOut(&i, s, checks)
+	if r.keptForClosedPort(i.Status, s, checks) {
+		i.KeepCritical = true
+	}
 
 	i.Updating = i.Status != service.Maintenance && r.updating(s, last, known)
 	i.ShuttingDown = i.Drain && r.leases[s.ID].forShutdown() && !r.drainedByOperator(s.ID)
@@ -292,6 +301,9 @@ func (r *Registry) applyChecks(i *service.Instance, checks []Check, last *servic
 			delete(r.resumed, c.ID)
 			if status.Worse(i.Status) { // a passing check may have a whole page, which need not be read
 				output = c.Name + ": " + check.Summary(c.Output, maxOutput)
+				if c.PortClosed {
+					output += " (" + check.PortClosedReason + ")"
+				}
 			}
 		case known && status.Worse(last.Status) && r.resumed[c.ID]:
 			// The check has not run since a quick restart of the agent. Until it has, it does not make

@@ -38,6 +38,8 @@ type savedResult struct {
 	Expires   time.Time      `json:"expires,omitzero"`
 	Successes int            `json:"successes,omitempty"`
 	Failures  int            `json:"failures,omitempty"`
+
+	PortClosed bool `json:"port_closed,omitempty"`
 }
 
 // saveResults writes the file of results. A failure is logged and repeated, but fails no request:
@@ -63,7 +65,7 @@ func (r *Registry) saveResults(checks []Check, journal string) {
 }
 
 func resultOf(c Check) savedResult {
-	return savedResult{c.ServiceID, c.Type, c.Result.Status, c.Output, c.Since, c.Expires, c.Successes, c.Failures}
+	return savedResult{c.ServiceID, c.Type, c.Result.Status, c.Output, c.Since, c.Expires, c.Successes, c.Failures, c.PortClosed}
 }
 
 // saveSoon makes keepResults save the results. It never blocks.
@@ -188,12 +190,13 @@ func (r *Registry) restoreResult(c definition.Check, previous *savedResults, now
 
 	r.resumed[c.ID] = !ttl
 	r.checks.Restore(c.ID, check.Result{
-		Status:    last.Status,
-		Output:    last.Output,
-		Since:     last.Since,
-		Expires:   last.Expires,
-		Successes: last.Successes,
-		Failures:  last.Failures,
+		Status:     last.Status,
+		Output:     last.Output,
+		Since:      last.Since,
+		Expires:    last.Expires,
+		Successes:  last.Successes,
+		Failures:   last.Failures,
+		PortClosed: last.PortClosed,
 	})
 }
 

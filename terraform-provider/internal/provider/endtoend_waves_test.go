@@ -32,7 +32,8 @@ func newWaves(t *testing.T) release {
 		check := func(name string) string {
 			return fmt.Sprintf(`{"name": %q, "interval": "1h", "args": ["sh", "-c", "exit $(cat %s/%[1]s-%[3]d 2>/dev/null || echo 0)"]}`, name, dir, i+1)
 		}
-		definition := fmt.Sprintf(`{"name": "web", "port": 80, "checks": [%s, %s]}`, check("http"), check("role"))
+		// The service has no port: with a closed one, the exit code 1 would be critical.
+		definition := fmt.Sprintf(`{"name": "web", "checks": [%s, %s]}`, check("http"), check("role"))
 		if _, err := a.ServiceRegister(t.Context(), api.ServiceRegisterRequest{Definition: []byte(definition)}); err != nil {
 			t.Fatal(err)
 		}

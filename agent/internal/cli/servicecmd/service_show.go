@@ -64,7 +64,8 @@ no traffic, or its checks time out, the exit code is 1.`,
 func serviceText(st output.Style, s describe.MemberService, local api.LocalService) string {
 	var b strings.Builder
 	b.WriteString(servicesText(st, []describe.MemberService{s}))
-	if keep := time.Duration(local.KeepCriticalFor); s.KeepCritical && keep > 0 {
+	keep := time.Duration(local.KeepCriticalFor)
+	if s.KeepCritical && keep > 0 && time.Since(s.Since) < keep { // with a closed port, it is kept longer
 		fmt.Fprintf(&b, "keep_critical: %v; until %s it gets traffic if no other instance can serve\n",
 			keep, output.Clock(s.Since.Add(keep)))
 	} else if keep > 0 {

@@ -15,9 +15,16 @@ import (
 func TestServiceTextHasKeepCritical(t *testing.T) {
 	t.Parallel()
 	local := api.LocalService{KeepCriticalFor: api.Duration(5 * time.Minute)}
-	for kept, want := range map[bool]string{false: "keep_critical: 5m0s\n", true: "keep_critical: 5m0s; until "} {
-		if got := serviceText(output.Style{}, describe.MemberService{Instance: service.Instance{KeepCritical: kept}}, local); !strings.Contains(got, want) {
-			t.Errorf("got %q, want %q", got, want)
+	for _, tt := range []struct {
+		instance service.Instance
+		want     string
+	}{
+		{service.Instance{Since: time.Now()}, "keep_critical: 5m0s\n"},
+		{service.Instance{Since: time.Now(), KeepCritical: true}, "keep_critical: 5m0s; until "},
+		{service.Instance{Since: time.Now().Add(-time.Hour), KeepCritical: true}, "keep_critical: 5m0s\n"},
+	} {
+		if got := serviceText(output.Style{}, describe.MemberService{Instance: tt.instance}, local); !strings.Contains(got, tt.want) {
+			t.Errorf("got %q, want %q", got, tt.want)
 		}
 	}
 }

@@ -53,6 +53,9 @@ type Result struct {
 	// Passed is when the last passing run began, for a check with only a path or a port. It is zero after
 	// any failure but a timeout, after Remeasure, and after a restart.
 	Passed time.Time
+	// PortClosed means that the check is critical only because its script warns while the port of its
+	// service is closed. Output has only what the script has printed.
+	PortClosed bool
 
 	// Only Results and Result set these fields, for Restore.
 	Expires             time.Time // of a ttl check
@@ -109,6 +112,7 @@ type check struct {
 	pace    pace
 	tracker tracker
 	result  Result
+	port    portTest // only the present run uses it, without the lock
 
 	// Of a ttl check.
 	timerSet, expires time.Time     // when the timer was set, and when it is due
@@ -268,7 +272,7 @@ func (r *Runner) Restore(id string, last Result) {
 	}
 
 	if !last.Since.IsZero() {
-		c.result = Result{Status: last.Status, Output: clean(last.Output), Since: last.Since}
+		c.result = Result{Status: last.Status, Output: clean(last.Output), Since: last.Since, PortClosed: last.PortClosed}
 		c.tracker = tracker{status: last.Status, started: true, successes: last.Successes, failures: last.Failures}
 	}
 
@@ -352,6 +356,9 @@ func (r *Runner) start(c *check) {
 	lane.run(ctx, func() {
 		began := time.Now()
 		out = r.probe(ctx, c.def)
+		if r.cfg.Simulate == nil {
+			out.status = c.port.status(ctx, c.def, out.status)
+		}
 		took = time.Since(began)
 	})
 
@@ -408,7 +415,7 @@ func (r *Runner) set(c *check, runStatus service.Status, output string) {
 	obstacleEnded := c.result.Obstacle != "" // the agent had been unable to run the check
 
 	raw := runStatus
-	if runStatus == TimedOut {
+	if runStatus == TimedOut || runStatus == PortClosed {
 		raw = service.Critical
 	}
 	c.result.Raw = raw
@@ -417,6 +424,7 @@ func (r *Runner) set(c *check, runStatus service.Status, output string) {
 
 	c.tracker.threshold(c.def, raw)
 	c.notePass(now, runStatus)
+	c.notePortClosed(runStatus)
 	status := c.tracker.status
 	statusChanged := status != c.result.Status
 	c.result.Output = c.limitOutput(output)
@@ -440,6 +448,7 @@ func (c *check) reportOutdated(now time.Time) bool {
 	neverReported := c.reported.Since.IsZero()
 	stateDiffers := c.result.Status != c.reported.Status ||
 		c.result.Redirected != c.reported.Redirected ||
+		c.result.PortClosed != c.reported.PortClosed ||
 		c.result.TimedOut() != c.reported.TimedOut()
 	outputDue := c.result.Output != c.reported.Output && now.Sub(c.reportedAt) >= outputDelay
 	return neverReported || stateDiffers || outputDue
@@ -454,9 +463,11 @@ func (r *Runner) log(c *check, status service.Status) {
 	if status.Worse(c.result.Status) {
 		log = r.cfg.Log.Warn
 	}
-	log("health check changed", "check", c.def.ID, "service", c.def.ServiceID,
-		"from", string(c.result.Status), "to", string(status),
-		"output", Summary(c.result.Output, maxLogged))
+	fields := []any{"check", c.def.ID, "service", c.def.ServiceID, "from", string(c.result.Status), "to", string(status)}
+	if c.result.PortClosed {
+		fields = append(fields, "reason", PortClosedReason)
+	}
+	log("health check changed", append(fields, "output", Summary(c.result.Output, maxLogged))...)
 }
 
 // report calls Changed in a goroutine that ends when there is nothing more to report. The caller

@@ -49,7 +49,7 @@ func terminated(err error) bool {
 }
 
 // execScript runs a script once. Exit code 0 passes, and 1 is a warning. Any other code, a timeout or
-// too much output is critical. It also returns the error of the process.
+// too much output is critical. It also returns the error of the process. See also PortClosed.
 func (r *Runner) execScript(ctx context.Context, c definition.Check) (outcome, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)

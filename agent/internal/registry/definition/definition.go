@@ -108,6 +108,10 @@ type Check struct {
 	AliasService string        `json:"alias_service,omitempty"` // ID of another service of the agent
 	Worker       string        `json:"-"`                       // name of the observed service; users cannot set it
 
+	// The address of the service of a script check. At sets it, if the service has a port.
+	ServiceHost string `json:"-"`
+	ServicePort uint16 `json:"-"`
+
 	AliasNode         string `json:"alias_node,omitempty"`          // not supported
 	DockerContainerID string `json:"docker_container_id,omitempty"` // not supported
 	Shell             string `json:"shell,omitempty"`               // not supported

@@ -25,7 +25,7 @@ func (c Check) onlyPort() bool { return c.TCP != "" && strings.Trim(c.TCP, "0123
 
 // At completes a target without a host, such as http = "/health" or tcp = "8080", with the address
 // that the clients of a service use. member is the address of the agent. A check of localhost would
-// pass for a release that listens only on loopback.
+// pass for a release that listens only on loopback. A script check gets that address, too.
 func (c Check) At(s Service, member string) Check {
 	host := cmp.Or(s.Address, member)
 	switch {
@@ -36,6 +36,9 @@ func (c Check) At(s Service, member string) Check {
 	case c.onlyPort():
 		c.TCP = net.JoinHostPort(host, c.TCP)
 		c.AtInstance = true
+	case len(c.Args) > 0 && s.Port != 0:
+		c.ServiceHost = host
+		c.ServicePort = s.Port
 	}
 	return c
 }
