@@ -258,12 +258,31 @@ type localHealth struct {
 }
 
 func (q *query) localHealth(r backend.LocalService) localHealth {
-	h := localHealth{AggregatedStatus: r.Instance.Status, Service: q.localService(r), Checks: []checkShape{}}
+	h := localHealth{AggregatedStatus: aggregatedStatus(&r.Instance), Service: q.localService(r), Checks: []checkShape{}}
 	for _, c := range r.Checks {
 		h.Checks = append(h.Checks, q.localCheck(c, &r))
 	}
 	h.Checks = append(h.Checks, q.localMaintenance(r)...)
+
+	if r.Instance.Drain {
+		drain := blankCheck(q.view.Load().Local, &r.Instance)
+		drain.CheckID = trafficID + r.ID
+		drain.Name = outOfTraffic
+		drain.Status = service.Critical
+		drain.Output = "it is draining"
+		h.Checks = append(h.Checks, drain)
+	}
 	return h
+}
+
+// aggregatedStatus returns the status of a local instance for load balancers that poll each host. A
+// drain is critical. Backups and flapping instances keep their status: whether they get traffic depends
+// on other hosts, which such a load balancer may not have.
+func aggregatedStatus(i *service.Instance) service.Status {
+	if i.Drain && i.Status != service.Maintenance {
+		return service.Critical
+	}
+	return i.Status
 }
 
 // healthCode returns the HTTP status for a state, so that clients need not read the body.
@@ -291,10 +310,11 @@ func (s *Server) healthByID(q *query) (answer, error) {
 	if err != nil {
 		return answer{}, err
 	}
+	h := q.localHealth(r)
 	if q.wantsText() {
-		return answer{body: []byte(r.Instance.Status), code: healthCode(r.Instance.Status), plain: true}, nil
+		return answer{body: []byte(h.AggregatedStatus), code: healthCode(h.AggregatedStatus), plain: true}, nil
 	}
-	return answer{body: q.localHealth(r), code: healthCode(r.Instance.Status)}, nil
+	return answer{body: h, code: healthCode(h.AggregatedStatus)}, nil
 }
 
 // healthByName returns the health of this agent's instances of a service. The worst one decides the
@@ -312,9 +332,10 @@ func (s *Server) healthByName(q *query) (answer, error) {
 	}
 	for _, r := range local {
 		if r.Name == q.arg {
-			list = append(list, q.localHealth(r))
-			if r.Instance.Status.Worse(worst) {
-				worst = r.Instance.Status
+			h := q.localHealth(r)
+			list = append(list, h)
+			if h.AggregatedStatus.Worse(worst) {
+				worst = h.AggregatedStatus
 			}
 		}
 	}

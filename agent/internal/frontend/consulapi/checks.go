@@ -134,7 +134,6 @@ func (i *instance) checks() []checkShape {
 		}
 	}
 
-	const outOfTraffic = "Out of traffic"
 	if reason := i.noTrafficReason(); reason != "" {
 		add(trafficID+i.ID, outOfTraffic, service.Critical, reason)
 	} else if !statusShown {

@@ -10,8 +10,10 @@ import (
 // Consul's clients know only checks and weights. So an instance that must not get traffic in spite of
 // its checks has one more check, which is critical. Its real checks stay as they are.
 
-// trafficID begins the ID of that check.
-const trafficID = "_gossip_traffic:"
+const (
+	trafficID    = "_gossip_traffic:" // begins the ID of that check
+	outOfTraffic = "Out of traffic"   // its name
+)
 
 // standing is the part of an instance that depends on the other instances of its service.
 type standing struct {

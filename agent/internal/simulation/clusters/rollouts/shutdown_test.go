@@ -2,6 +2,7 @@ package rollouts
 
 import (
 	"fmt"
+	"net/http"
 	"slices"
 	"strings"
 	"sync"
@@ -82,6 +83,14 @@ func (f *fleet) balancer(i int, done func() bool, parts ...api.BalancerPart) (st
 
 func always() bool { return true }
 
+// pollHealth asks a host as the load balancer of a cloud does.
+func (f *fleet) pollHealth(i, want int) {
+	f.t.Helper()
+	if code, _, body := f.http(i, http.MethodGet, "/v1/agent/health/service/name/web", ""); code != want {
+		f.t.Errorf("the health of web on %s is %d, want %d: %s", name(i), code, want, body)
+	}
+}
+
 func TestRebootDrainsUntilTheServiceIsBack(t *testing.T) {
 	withDisks(t, 3, "v1", []int{1}, func(t *testing.T, f *fleet) {
 		requestEnds := time.Now().Add(4 * time.Second)
@@ -90,6 +99,7 @@ func TestRebootDrainsUntilTheServiceIsBack(t *testing.T) {
 			t.Error("the pre-stop has not waited for the load balancer")
 		}
 		f.serves(0, 0, 2)
+		f.pollHealth(1, http.StatusServiceUnavailable)
 		if seen := web(f.hosts[0].agent, name(1)); !seen.ShuttingDown || seen.Updating {
 			t.Errorf("another host sees %+v", seen)
 		}
@@ -141,6 +151,7 @@ func TestPreStopSparesWhatNothingReplaces(t *testing.T) {
 				if got := f.preStop(1, 100*time.Millisecond); !strings.Contains(got, "web is not drained") || len(f.drained()) > 0 {
 					t.Errorf("drained: %v; warnings: %q", f.drained(), got)
 				}
+				f.pollHealth(1, http.StatusOK)
 			})
 		})
 	}
