@@ -27,8 +27,7 @@ func (b *Backend) Ready() error {
 	}
 
 	why := waits[0].Reason
-	blockedByIsolation := c.Isolated && !c.Remaining // after a long isolation, an agent can be ready again
-	if !c.Synced || blockedByIsolation {
+	if c.MayBeOutdated() {
 		why = c.Distrust()
 	}
 	return errors.New(why + "\n" + c.Unready())

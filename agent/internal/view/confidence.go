@@ -25,6 +25,10 @@ type Confidence struct {
 	waits [waitCount]string // the reason of each; see Await
 }
 
+// MayBeOutdated reports whether the agent is not ready because it may lack changes of other members:
+// it has not joined its cluster yet, or is isolated. After a long isolation, it can be ready again.
+func (c *Confidence) MayBeOutdated() bool { return !c.Synced || (c.Isolated && !c.Remaining) }
+
 // Mark is information about a member that is not in its record.
 type Mark struct {
 	// Since is when this agent observed the member's current status, or when its suppression began.

@@ -325,7 +325,13 @@ func (s *Server) answer(r *http.Request) (answer, error) {
 		return answer{}, err
 	}
 
+	if err := q.checkConsistent(path); err != nil {
+		return answer{}, err
+	}
 	a, err := handle(s.forCaller(caller.Scope, q.site), q)
+	if err := q.checkConsistent(path); err != nil { // an isolation can begin while a query blocks
+		return answer{}, err
+	}
 	a.partial = partial
 	if err != nil {
 		return a, err
