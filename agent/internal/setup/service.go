@@ -155,12 +155,18 @@ func (s *ServiceRun) prepare(ctx context.Context, opts Options) (err error) {
 		return err
 	}
 
-	// The remaining checks need the agent. A removal needs only the connection.
-	if s.NoStart {
-		return nil
+	if !s.NoStart {
+		if err := s.connect(ctx); err != nil {
+			return err
+		}
 	}
-	if err := s.connect(ctx); err != nil || s.Remove {
+	if err := s.refuseMySQL(ctx); err != nil {
 		return err
+	}
+
+	// The remaining checks need the agent. A removal needs only the connection.
+	if s.NoStart || s.Remove {
+		return nil
 	}
 	return s.checkWithAgent(ctx)
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/cli/output"
 	"github.com/gossip/gossip/agent/internal/deploy/install"
 	"github.com/gossip/gossip/agent/internal/deploy/serviceinit"
+	"github.com/gossip/gossip/agent/internal/setup"
 	"github.com/gossip/gossip/agent/service"
 )
 
@@ -130,7 +131,7 @@ that, and hosts take turns.`,
 
 				result, err := serviceinit.Run(ctx, o)
 				if err != nil {
-					return cli.Failed("Error setting up the service", err)
+					return serviceInitFailure(c, err)
 				}
 				return c.Print(*form, map[string]any{
 					"service":  o.Name,
@@ -143,6 +144,18 @@ that, and hosts take turns.`,
 			}
 		},
 	}
+}
+
+// serviceInitFailure returns the error of the command. If the remedy is a file, it prints both
+// itself, because an error has only one line.
+func serviceInitFailure(c *cli.Env, err error) error {
+	err = cli.Failed("Error setting up the service", err)
+	refusal, ok := errors.AsType[*setup.MySQLError](err)
+	if !ok {
+		return err
+	}
+	fmt.Fprintf(c.Stderr, "%s\n\n%s", output.OneLine(err), refusal.Remedy())
+	return cli.ErrSilent
 }
 
 // checkServiceInitOptions rejects options of 'service init' that are out of range, exclude each

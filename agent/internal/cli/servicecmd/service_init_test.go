@@ -1,7 +1,9 @@
 package servicecmd
 
 import (
+	"errors"
 	"flag"
+	"fmt"
 	"io"
 	"strings"
 	"testing"
@@ -9,6 +11,7 @@ import (
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/cli"
 	"github.com/gossip/gossip/agent/internal/deploy/serviceinit"
+	"github.com/gossip/gossip/agent/internal/setup"
 	"github.com/gossip/gossip/agent/service"
 )
 
@@ -23,6 +26,15 @@ func TestEmptyUnitIsNone(t *testing.T) {
 	}
 	if err := run(t.Context(), []string{"web"}); err != nil {
 		t.Error(err)
+	}
+}
+
+func TestInitPrintsTheCheckForMySQL(t *testing.T) {
+	t.Parallel()
+	var stderr strings.Builder
+	err := serviceInitFailure(&cli.Env{Stderr: &stderr}, fmt.Errorf("%w. Nothing was changed", new(setup.MySQLError)))
+	if !errors.Is(err, cli.ErrSilent) || !strings.Contains(stderr.String(), "\nservice {\n") {
+		t.Errorf("got %v, and the output %q", err, stderr.String())
 	}
 }
 
