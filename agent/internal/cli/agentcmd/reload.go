@@ -19,8 +19,9 @@ func Reload() *cli.Command {
 		Args:     cli.OnlyOptions,
 		Synopsis: "Make the agent read its configuration again",
 		Help: `Make a running agent read its configuration files again, as SIGHUP does, and wait for the result.
-If the agent refuses the new configuration, it keeps the old one, and the exit code is 1. Changed
-settings that require a restart are named in a warning. A token needs the level operate.`,
+If the agent refuses the new configuration, it keeps the old one, and the exit code is 1. If a changed
+setting requires a restart, the agent applies all others, and the exit code is 1, too. A token needs
+the level operate.`,
 		Setup: func(c *cli.Env, fs *flag.FlagSet) cli.Action {
 			r := c.RequestFlags(fs)
 			return func(ctx context.Context, _ []string) error {
@@ -30,7 +31,9 @@ settings that require a restart are named in a warning. A token needs the level 
 						fmt.Fprintln(c.Stderr, output.Clean(w))
 					}
 					if len(resp.Restart) > 0 {
-						c.Warnf("these settings take effect only after a restart: %s", output.Clean(strings.Join(resp.Restart, ", ")))
+						fmt.Fprintf(c.Stderr, "Error: these settings take effect only after a restart: %s (all others were reloaded)\n",
+							output.Clean(strings.Join(resp.Restart, ", ")))
+						return resp, "", cli.ErrSilent
 					}
 					return resp, "Configuration reloaded\n", err
 				})
