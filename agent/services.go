@@ -35,6 +35,7 @@ func (a *Agent) startServices() {
 		Before:          a.catalog.Own(),
 		Log:             a.logs.Logger("services"),
 		FlapHalfLife:    a.cfg.FlapHalfLife,
+		ForbidScripts:   !a.cfg.EnableScriptChecks,
 		Resolve:         dnsbridge.Resolver(a.cfg, a.View()),
 		TaggedAddresses: a.addrs.Tagged,
 		Boot:            a.host.BootID(),

@@ -82,8 +82,10 @@ func (l *loader) apply(file string, isJSON bool, entries []entry) (errs Errors) 
 			errs.add(&entryError{e.line, err})
 			continue
 		}
+		origin := fmt.Sprintf("'%s' line %d", file, e.line)
+		l.noteOverride(s, v, origin)
 		s.set(&l.cfg, v)
-		l.noteOrigin(s.key, v, fmt.Sprintf("'%s' line %d", file, e.line))
+		l.noteOrigin(s.key, v, origin)
 	}
 	return errs
 }

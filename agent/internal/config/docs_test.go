@@ -22,7 +22,7 @@ func (s *setting) typeName() string {
 	case *time.Duration:
 		name, zero = "duration", "duration or 0s"
 	case *bool, *inverse:
-		name, zero = "switch", "yes or no"
+		return "switch"
 	case *[]string:
 		return "list"
 	default:

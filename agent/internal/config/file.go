@@ -41,7 +41,8 @@ type loader struct {
 	origins map[string]string // file and line of the last value of each setting, by key
 	consul  consulFiles
 
-	tagOrigins []string // file and line of each value that adds tags
+	tagOrigins []string   // file and line of each value that adds tags
+	overrides  []Override // see noteOverride
 }
 
 func newLoader(c Config) *loader { return &loader{cfg: c, origins: map[string]string{}} }

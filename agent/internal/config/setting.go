@@ -24,8 +24,8 @@ type setting struct {
 
 	field   func(*Config) any // pointer to the field
 	initial any               // default; nil is the zero value
-	// allowZero means that 0, "", 0s and false are valid values. Without it, they are ignored,
-	// as in Serf.
+	// allowZero means that 0, "" and 0s are valid values. Without it, they are ignored, as in Serf.
+	// false is always valid.
 	allowZero bool
 	reload    bool          // SIGHUP applies a changed value
 	given     func(*Config) // called when the setting is given; may be nil
@@ -51,10 +51,16 @@ func Default() Config {
 
 // set applies a value that was given.
 func (s *setting) set(c *Config, v any) {
-	if s.given != nil {
+	if s.given != nil && !s.ignores(v) {
 		s.given(c)
 	}
 	s.merge(c, v)
+}
+
+// ignores reports whether a value counts as not given.
+func (s *setting) ignores(v any) bool {
+	_, isSwitch := v.(bool)
+	return !isSwitch && !s.allowZero && reflect.ValueOf(v).IsZero()
 }
 
 // merge applies a value of the type of the field.
@@ -72,8 +78,8 @@ func (s *setting) merge(c *Config, v any) {
 		maps.Copy(merged, v.(map[string]string))
 		*field = merged
 	default:
-		if value := reflect.ValueOf(v); s.allowZero || !value.IsZero() {
-			reflect.ValueOf(field).Elem().Set(value)
+		if !s.ignores(v) {
+			reflect.ValueOf(field).Elem().Set(reflect.ValueOf(v))
 		}
 	}
 }

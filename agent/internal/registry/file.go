@@ -114,6 +114,9 @@ func (r *Registry) load() {
 	if damaged {
 		s.States = r.publishedStates()
 	}
+	if r.cfg.ForbidScripts {
+		s.forbidScripts()
+	}
 	maps.Copy(r.registered, s.Services)
 	maps.Copy(r.runtimeChecks, s.Checks)
 	maps.Copy(r.states, s.States)
@@ -132,6 +135,19 @@ func (r *Registry) load() {
 		if p := r.files.previous; p != nil && p.Journal == s.Journal && p.Checks != nil {
 			p.Checks[line.Check] = line.savedResult
 		}
+	}
+}
+
+// forbidScripts marks all script checks. They stay, because a service without its check would pass.
+func (s saved) forbidScripts() {
+	for _, registered := range s.Services {
+		for i, c := range registered.Checks {
+			registered.Checks[i].Forbidden = c.HasScript()
+		}
+	}
+	for id, c := range s.Checks {
+		c.Forbidden = c.HasScript()
+		s.Checks[id] = c
 	}
 }
 

@@ -58,6 +58,8 @@ type Config struct {
 	// their checks have results, so that a quick restart of the agent does not take services out of
 	// traffic.
 	Before []service.Instance
+	// ForbidScripts makes the script checks that clients have registered in earlier runs fail.
+	ForbidScripts bool
 	// Address is that of the member, for checks that name no host.
 	Address string
 	// TaggedAddresses are those of the node. They are published with its checks.
@@ -480,11 +482,12 @@ func (r *Registry) Expire(now time.Time) {
 }
 
 // requiresDeregistration reports whether a check has been critical for too long. Services from
-// configuration files, and services with a lease, are never deregistered.
+// configuration files, and services with a lease, are never deregistered. Neither does a forbidden script
+// deregister its service, because its failure says nothing about that.
 func (r *Registry) requiresDeregistration(c Check, now time.Time) bool {
 	_, registered := r.registered[c.ServiceID]
 	limit := c.DeregisterCriticalServiceAfter
-	if !registered || limit <= 0 || r.leases[c.ServiceID] != nil {
+	if !registered || limit <= 0 || r.leases[c.ServiceID] != nil || c.Forbidden {
 		return false
 	}
 	if c.Result.Status != service.Critical || c.Since.IsZero() {

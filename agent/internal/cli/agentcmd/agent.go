@@ -169,7 +169,7 @@ func runAgent(ctx context.Context, c *cli.Env, src *config.Source, svc *service,
 		Log:          p.agent.Logger("metrics"),
 	}
 	if check {
-		errs := config.Errors{metricsConfig.Validate(), p.agent.Check(ctx)}
+		errs := config.Errors{metricsConfig.Validate(), p.agent.Check(ctx), p.checkUpgrade(ctx)}
 		if errors.Join(errs...) != nil {
 			return p.reportConfigErrors(errs)
 		}

@@ -107,6 +107,7 @@ type Check struct {
 	Args         []string      `json:"args,omitempty"`          // command and arguments of a script check
 	AliasService string        `json:"alias_service,omitempty"` // ID of another service of the agent
 	Worker       string        `json:"-"`                       // name of the observed service; users cannot set it
+	Forbidden    bool          `json:"-"`                       // a saved script that enable_script_checks no longer allows
 
 	// The address of the service of a script check. At sets it, if the service has a port.
 	ServiceHost string `json:"-"`
