@@ -57,7 +57,7 @@ func TestNewHostName(t *testing.T) {
 	one, two := lan(t)
 	dir, peerDir := t.TempDir(), t.TempDir()
 	data, peerData := "-data-dir="+dir, "-data-dir="+peerDir
-	peer := agentOnHost(t, two, "peer", peerData)
+	peer := agentOnHost(t, two, "peer", peerData, "-bind=0.0.0.0")
 	r := agentOnHost(t, one, "ip-1", data, "-retry-join=10.77.0.2", "-retry-interval=1s")
 	awaitIn(t, one, "members", "peer")
 	awaitIn(t, one, "kv verify", "2 of 2")
@@ -113,7 +113,7 @@ func TestSecondAddress(t *testing.T) {
 	if err := os.WriteFile(patient, []byte(`{"restart_grace": "0s", "profile": "wan"}`), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	agentOnHost(t, two, "two", "-data-dir=", "-config-file="+patient)
+	agentOnHost(t, two, "two", "-data-dir=", "-bind=0.0.0.0", "-config-file="+patient)
 	r := agentOnHost(t, one, "one", "-data-dir=", "-retry-join=10.77.0.2", "-retry-interval=1s", "-advertise=10.77.0.1")
 	awaitIn(t, two, "members", "10.77.0.1:7946")
 	for _, addr := range []string{"10.77.0.11", "10.77.0.1"} {
@@ -129,7 +129,7 @@ func TestSecondAddress(t *testing.T) {
 func TestLostVote(t *testing.T) {
 	t.Parallel()
 	one, two := lan(t)
-	agentOnHost(t, two, "twin", "-data-dir=")
+	agentOnHost(t, two, "twin", "-data-dir=", "-bind=0.0.0.0")
 	awaitIn(t, two, "members", "alive")
 	agentOnHost(t, two, "voter", "-data-dir=", "-bind=10.77.0.2:7947", "-rpc-addr=127.0.0.1:0", "-join=10.77.0.2:7946")
 	awaitIn(t, two, "members", "voter")
@@ -146,7 +146,7 @@ func TestAddressChanges(t *testing.T) {
 		return r
 	}
 	following := []*harness.Process{
-		start("7301"),
+		start("7301", "-bind=0.0.0.0"),
 		start("7302", "-bind=0.0.0.0:7002", "-iface=lan0", "-advertise=192.0.2.1:7002"),
 		start("7303", "-bind=0.0.0.0:7003", `-advertise={{ GetPrivateIP }}:7003`),
 	}

@@ -13,7 +13,7 @@ var replacements = map[string]string{
 	"catalog":         "use 'gossip service ls -all' for services, and 'gossip members' for nodes",
 	"maint":           "use 'gossip service maintenance [ID] on|off'",
 	"validate":        "use 'gossip agent -check -config-dir DIR'",
-	"agent -dev":      "for a local agent that saves nothing, use 'gossip agent -bind 127.0.0.1 -data-dir='",
+	"agent -dev":      "for a local agent that saves nothing, use 'gossip agent -data-dir='",
 	"event -name":     "the name is an argument, as in 'gossip event NAME [PAYLOAD]'",
 	"kv get -recurse": "use 'gossip kv ls PREFIX' for keys, or 'gossip kv export PREFIX' for values",
 

@@ -35,6 +35,9 @@ type predecessor struct {
 func (c *Cluster) beforeJoin(text string) error {
 	parsed, _ := config.ParseSeed(text, c.seeds.port())
 	if addr, ok := parsed.Literal(); ok {
+		if err := c.checkReachableFrom(addr.Addr()); err != nil {
+			return err
+		}
 		return c.checkNameFree(addr, seedDial)
 	}
 	return nil

@@ -35,19 +35,27 @@ func (c *Cluster) SaveEvents() {
 // restore reads what the last run of this agent wrote, and keeps that file up to date from now on. A
 // snapshot_path must be usable. Without one the file is in data_dir, and the agent runs without it if need be.
 func (c *Cluster) restore() error {
-	if path := c.cfg.SnapshotPath; path != "" {
-		if err := c.openSnapshot(path); err != nil {
-			return fmt.Errorf("%w (-snapshot wants a file in a folder that exists and can be written to)", err)
-		}
+	path := c.snapshotPath()
+	if path == "" {
 		return nil
 	}
-	if c.place.Dir == "" {
-		return nil
+
+	err := c.openSnapshot(path)
+	if err != nil && c.cfg.SnapshotPath != "" {
+		return fmt.Errorf("%w (-snapshot wants a file in a folder that exists and can be written to)", err)
 	}
-	if err := c.openSnapshot(filepath.Join(c.place.Dir, "snapshot")); err != nil {
+	if err != nil {
 		c.log.Warn("this agent will not remember its cluster after a restart", "err", err)
 	}
 	return nil
+}
+
+// snapshotPath returns the path of the snapshot, or "" if the agent saves none.
+func (c *Cluster) snapshotPath() string {
+	if c.cfg.SnapshotPath != "" || c.place.Dir == "" {
+		return c.cfg.SnapshotPath
+	}
+	return filepath.Join(c.place.Dir, "snapshot")
 }
 
 // HasSnapshot reports whether the agent saves its peers, to find its cluster after a restart.

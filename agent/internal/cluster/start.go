@@ -45,6 +45,7 @@ func (c *Cluster) Open(place Place, hooks Hooks) error {
 	if err := c.tags.Restore(place.Dir, place.Unusable); err != nil {
 		return err
 	}
+	c.chooseLoopback()
 	if err := c.chooseAddress(); err != nil {
 		return err
 	}

@@ -83,6 +83,7 @@ func (src *Source) Load() (c Config, files []File, warnings []string, err error)
 	if !l.cfg.DataDirSet {
 		l.cfg.DataDir = DefaultDataDir()
 	}
+	l.cfg.standalone = !l.cfg.hasKey() && !l.cfg.expectsOtherHosts()
 
 	warnings, invalid := l.cfg.complete()
 	filesValid := len(l.errs) == 0
