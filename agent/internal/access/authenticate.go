@@ -17,7 +17,7 @@ type Config struct {
 	// Cluster, unless nil, returns the tokens of the cluster, or nil if none may be used now. The
 	// error says why some may be missing. Call Guard.Check after they have changed.
 	Cluster func() (_ *ClusterTokens, incomplete error)
-	// OpenRPC gives all RPC clients without a token the level Operate, as Serf does.
+	// OpenRPC gives all RPC clients without a token the level Operate, as Serf does. Admins limits that.
 	OpenRPC bool
 	// Secret has the level Operate; "": none.
 	Secret string
@@ -73,6 +73,9 @@ func (p *policy) caller(c Client) Caller {
 	if c.RPC && p.OpenRPC {
 		if c.Token != "" {
 			return Caller{} // open RPC accepts no token
+		}
+		if p.Admins != nil {
+			return p.localCaller(c.Peer)
 		}
 		return Caller{Name: Anonymous, Level: Operate}
 	}

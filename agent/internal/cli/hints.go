@@ -26,7 +26,7 @@ func HintsFor(goos string) Hints {
 			Input:            " - <<< ",
 			start:            "start the service gossip",
 			Sudo:             "sudo, or ",
-			adminGroup:       "if the agent has admin_group, use sudo, or join that group and log in again; otherwise ",
+			adminGroup:       "try sudo, or join the admin_group of the agent and log in again; otherwise ",
 		}
 	case "darwin":
 		return Hints{

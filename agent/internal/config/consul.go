@@ -433,7 +433,7 @@ func (l *loader) noteConsulDefaults() {
 	httpRestricted := l.cfg.HTTPAddr == "" || strings.HasPrefix(l.cfg.HTTPAddr, "unix://")
 	rpcUnprotected := l.cfg.DefaultLevel == "" && l.cfg.RPCAuth == "" && l.cfg.RPCAddr == DefaultRPCAddr
 	if httpRestricted && rpcUnprotected {
-		l.note("every user of this host can control the agent through rpc_addr, which Consul does not have: " +
+		l.note("every user of this host can use the agent through rpc_addr, which Consul does not have: " +
 			"make it a Unix socket, or set default_level")
 	}
 }

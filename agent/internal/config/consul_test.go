@@ -112,7 +112,7 @@ func TestConsulWarnings(t *testing.T) {
 		`service { name = "a" token = "hidden" }`: "'a.hcl' line 1: the token of a service or check is not used",
 		`server = true`:                                      "the files set no encryption key",
 		`client_addr = "0.0.0.0"`:                            "other hosts always need a token",
-		`addresses { http = "unix:///s" }`:                   "every user of this host can control the agent",
+		`addresses { http = "unix:///s" }`:                   "every user of this host can use the agent",
 		`ui = true data_dir = "/opt/consul"`:                 "reads none of Consul's data",
 		`ui = true service { name = "a" token = "hidden" }`:  "'a.hcl' line 1: the token of a service or check is not used",
 		`ui = true bind = "10.0.0.1" bind_addr = "10.0.0.2"`: "bind_addr is not used for bind, which is set in 'a.hcl' line 1",

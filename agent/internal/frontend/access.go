@@ -110,6 +110,9 @@ func (f *Frontend) accessConfig(s config.Config) (cfg access.Config, err error) 
 	if cfg.Admins, err = f.admins(s.AdminGroup); err != nil {
 		return cfg, err
 	}
+	if cfg.Admins == nil {
+		cfg.Admins = f.defaultAdmins(s, openRPC)
+	}
 
 	for name, text := range s.TLSClientLevels {
 		if name == "" || s.TLSClientCA == "" {
@@ -158,14 +161,18 @@ func (f *Frontend) admins(groupName string) (func(net.Conn) (string, bool), erro
 	if err != nil {
 		return nil, fmt.Errorf("admin_group %w", err)
 	}
+	return f.identify(group), nil
+}
 
+// identify returns the function for access.Config.Admins that asks the kernel.
+func (f *Frontend) identify(group int) func(net.Conn) (string, bool) {
 	return func(conn net.Conn) (string, bool) {
 		name, admin, err := localuser.Identify(conn, group)
 		if err != nil {
 			f.log.Warn("the user of a client is unknown, so it is outside admin_group", "client", conn.RemoteAddr(), "err", err)
 		}
 		return name, admin
-	}, nil
+	}
 }
 
 // reachableByUsers reports whether every user of this host can connect without TLS.

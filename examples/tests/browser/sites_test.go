@@ -54,7 +54,7 @@ func TestSites(t *testing.T) {
 	p.until(`!document.body.innerText.includes('is in us')`)
 	p.click("Overview")
 	p.sees("Service web is down, and 4 more problems", "Service web has failed over to us", "the clients of web get the instances in us",
-		"every user of this host can start handlers", malicious+`" has no DNS label`, "the link has no token")
+		"every user of this host can", malicious+`" has no DNS label`, "the link has no token")
 	eu.put(t, "agent/check/pass/service:web", "")
 	p.sees("All 2 members are alive, all services are available")
 

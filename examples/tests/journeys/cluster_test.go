@@ -103,7 +103,8 @@ func (c *cluster) upgrade() {
 func (c *cluster) encryption() {
 	for _, host := range allHosts {
 		c.run(host, `sudo systemctl stop gossip; cd /etc/gossip/agent.d; sudo sed -i 's/^keyring_file/#&/' agent.hcl
-			sudo rm 00-cluster.hcl; printf 'cluster = "prod"\nretry_join = ["10.0.0.11", "10.0.0.12"]\n' | sudo tee join.hcl`)
+			sudo rm 00-cluster.hcl; printf 'cluster = "prod"\nretry_join = ["10.0.0.11", "10.0.0.12"]\n' | sudo tee join.hcl
+			echo 'admin_group = "gossip"' | sudo tee users.hcl`)
 	}
 	for _, host := range allHosts {
 		c.run(host, "sudo systemctl start gossip")
@@ -131,7 +132,7 @@ func (c *cluster) encryption() {
 		c.Error("edge still has the old key after the rotation")
 	}
 	for _, host := range allHosts { // a cluster that was set up by hand can invite, also its own hosts
-		c.run(host, "gossip invite | sudo gossip join -; sudo rm /etc/gossip/agent.d/join.hcl")
+		c.run(host, "sudo rm /etc/gossip/agent.d/users.hcl; gossip invite | sudo gossip join -; sudo rm /etc/gossip/agent.d/join.hcl")
 	}
 }
 

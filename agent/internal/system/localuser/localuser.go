@@ -10,6 +10,9 @@ import (
 	"strconv"
 )
 
+// NoGroup is a group without members.
+const NoGroup = -1
+
 // GroupID returns the number of a group that is given by its name or number.
 func GroupID(group string) (int, error) {
 	id := group

@@ -7,12 +7,37 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"os"
+	"sync"
 
 	"golang.org/x/sys/unix"
 )
 
 // Supported reports whether Identify works on this system.
 const Supported = true
+
+// Works reports whether the kernel names the users of TCP connections. It does not under qemu-user, or
+// without the module tcp_diag.
+func Works() bool { return identifiesSelf() }
+
+// identifiesSelf tries once, with a connection of this process. If the failure for a client counted,
+// that client could cause it.
+var identifiesSelf = sync.OnceValue(func() bool {
+	listener, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
+	if err != nil {
+		return false
+	}
+	defer func() { _ = listener.Close() }()
+	server := listener.Addr().(*net.TCPAddr)
+	conn, err := net.DialTCP("tcp", nil, server)
+	if err != nil {
+		return false
+	}
+	defer func() { _ = conn.Close() }()
+
+	uid, err := socketOwner(conn.LocalAddr().(*net.TCPAddr).AddrPort(), server.AddrPort())
+	return err == nil && uid == os.Geteuid()
+})
 
 // peerID returns the user ID of the process at the other end of a local TCP connection or a Unix
 // socket.

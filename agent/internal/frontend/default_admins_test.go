@@ -1,0 +1,35 @@
+package frontend
+
+import (
+	"testing"
+
+	"github.com/gossip/gossip/agent/internal/config"
+)
+
+func TestWhenLocalUsersDifferByDefault(t *testing.T) { // not parallel: it replaces canIdentify
+	defer func(works func() bool) { canIdentify = works }(canIdentify)
+	const loopback = "127.0.0.1:7373"
+
+	for name, tt := range map[string]struct {
+		rpc         string
+		settings    config.Config
+		blindKernel bool
+		differ      bool
+	}{
+		"no settings":      {rpc: loopback, differ: true},
+		"IPv6":             {rpc: "[::1]:7373", differ: true},
+		"without tcp_diag": {rpc: loopback, blindKernel: true},
+		"remote clients":   {rpc: "0.0.0.0:7373"},
+		"a Unix socket":    {rpc: "unix:///run/rpc.sock"},
+		"default_level":    {rpc: loopback, settings: config.Config{DefaultLevel: "operate"}},
+		"rpc_auth":         {rpc: loopback, settings: config.Config{RPCAuth: "s"}},
+		"tokens":           {rpc: loopback, settings: config.Config{TokensFile: "t"}},
+		"socket_group":     {rpc: loopback, settings: config.Config{SocketGroup: "g"}},
+	} {
+		canIdentify = func() bool { return !tt.blindKernel }
+		f := &Frontend{cfg: Config{Addrs: config.Addresses{RPC: tt.rpc}}}
+		if cfg, err := f.accessConfig(tt.settings); err != nil || (cfg.Admins != nil) != tt.differ {
+			t.Errorf("%s: got %+v, %v", name, cfg, err)
+		}
+	}
+}
