@@ -4,12 +4,19 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
 
 	"github.com/gossip/gossip/agent/filelock"
 	"github.com/gossip/gossip/agent/internal/config"
+	"github.com/gossip/gossip/agent/internal/logs"
 	"github.com/gossip/gossip/agent/internal/nodedir"
+	"github.com/gossip/gossip/agent/logqueue"
 	"github.com/gossip/gossip/agent/safefile"
 )
 
@@ -97,6 +104,27 @@ func (a *Agent) openDataDir() error {
 	a.dataDir = a.cfg.NodeDir()
 	a.folder = dir
 	return nil
+}
+
+// concealOutput keeps the output of handlers and checks out of a log that all users can read.
+func (a *Agent) concealOutput() {
+	if !a.host.PublicLog {
+		return
+	}
+	if a.dataDir == "" {
+		a.logs.Conceal(io.Discard, "(see 'gossip monitor')")
+		return
+	}
+
+	const name = "output.log"
+	file := logqueue.NewOutput(logs.File(filepath.Join(a.dataDir, name)), func(text string) []byte {
+		return logs.Line(logs.Format(a.cfg.LogFormat), hclog.Warn, "agent", text)
+	})
+	a.logs.Conceal(file, "(see "+name+" in the data folder)")
+	a.life.OnStop(name, func(context.Context) error {
+		file.Close(time.Second)
+		return nil
+	})
 }
 
 // formerNames returns the earlier node names of this agent that members may still list.

@@ -20,6 +20,7 @@ func mainWithTestService() {
 	signal.Notify(shutdown, syscall.SIGALRM)
 	c := processEnv()
 	c.Service = new(osservice.WindowsPaths(programFiles))
+	c.PublicLog = true
 	c.Ready = func(signals chan<- os.Signal) {
 		go func() {
 			<-shutdown

@@ -57,6 +57,7 @@ func (s windowsService) Execute(
 	status <- pendingStatus(svc.StartPending, pendingTime)
 	if log, err := eventlog.Open(serviceName); err == nil { // the agent also runs without a log
 		defer func() { _ = log.Close() }()
+		s.cli.PublicLog = true
 		s.cli.Stdout = eventWriter{log: log}
 		s.cli.Stderr = eventWriter{log: log, stderr: true}
 	}

@@ -35,6 +35,8 @@ type Host struct {
 	// when the agent has its RPC port; see package osservice.
 	LocalToken     string
 	SaveLocalToken func(rpcAddr string) error
+	// PublicLog means that all users can read the log, as they can the event log of Windows.
+	PublicLog bool
 	// Dial connects the agent to other sites.
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
 	// DialService connects the agent to the service ports of lost members, and to those of its own

@@ -83,6 +83,8 @@ type Log struct {
 	held    [][]byte
 	dropped int // lines above maxHeldLines
 	tee     []func(level hclog.Level, text string)
+	private io.Writer // nil unless Conceal was called
+	hint    string
 }
 
 // New returns a log.
@@ -169,6 +171,10 @@ func (l *Log) Writer() io.Writer { return lineWriter{log: l} }
 // Tee, and to the output or the held lines.
 func (l *Log) write(e entry) {
 	e.time = time.Now()
+	marked := e
+	if marked.hasPrivate() {
+		e = marked.replacePrivate(func(p Private) string { return string(p) })
+	}
 	text := e.text()
 	l.ring.add(e.level, e.stamp()+text)
 
@@ -179,6 +185,11 @@ func (l *Log) write(e entry) {
 
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	if l.private != nil && marked.hasPrivate() {
+		_, _ = l.private.Write(e.format(l.format)) // this error cannot be logged
+		e = marked.replacePrivate(func(Private) string { return l.hint })
+		text = e.text()
+	}
 	for _, f := range l.tee {
 		f(e.level, text)
 	}

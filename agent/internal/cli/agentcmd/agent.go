@@ -215,6 +215,7 @@ func (p *process) serve(ctx context.Context, onReady func(signals chan<- os.Sign
 func (p *process) withServiceManager(ctx context.Context) context.Context {
 	machine := host.From(ctx)
 	machine.OwnsProcess = true
+	machine.PublicLog = p.PublicLog
 
 	if p.Getenv("NOTIFY_SOCKET") != "" {
 		sockets, err := fdstore.Take()

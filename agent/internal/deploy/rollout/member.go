@@ -10,6 +10,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/deploy/rollout/decide"
 	"github.com/gossip/gossip/agent/internal/entries"
 	"github.com/gossip/gossip/agent/internal/entries/kv"
+	"github.com/gossip/gossip/agent/internal/logs"
 	"github.com/gossip/gossip/agent/internal/system/phrase"
 	"github.com/gossip/gossip/agent/internal/update"
 	"github.com/gossip/gossip/agent/internal/view"
@@ -277,7 +278,7 @@ func (w *member) enter(next decide.Report, r decide.Rollout) {
 
 	// Log a new error, unless it only pauses the rollout (Hold).
 	if next.Error != "" && old.Error == "" && next.Hold == "" {
-		w.cfg.Log.Error("the candidate of a rollout has failed on this member", "key", w.plan.Key, "err", next.Error)
+		w.cfg.Log.Error("the candidate of a rollout has failed on this member", "key", w.plan.Key, "err", logs.Private(next.Error))
 	}
 	w.cfg.Log.Debug("next phase of a rollout", "key", w.plan.Key, "phase", next.Phase)
 

@@ -17,6 +17,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/gossip/gossip/agent/internal/logs"
 	"github.com/gossip/gossip/agent/internal/registry/definition"
 	"github.com/gossip/gossip/agent/internal/system/strain"
 	"github.com/gossip/gossip/agent/service"
@@ -467,7 +468,7 @@ func (r *Runner) log(c *check, status service.Status) {
 	if c.result.PortClosed {
 		fields = append(fields, "reason", PortClosedReason)
 	}
-	log("health check changed", append(fields, "output", Summary(c.result.Output, maxLogged))...)
+	log("health check changed", append(fields, "output", logs.Private(Summary(c.result.Output, maxLogged)))...)
 }
 
 // report calls Changed in a goroutine that ends when there is nothing more to report. The caller
