@@ -32,6 +32,8 @@ type Env struct {
 	// Ready, if not nil, is called when the agent has started. The Windows service sends its requests
 	// to the channel.
 	Ready func(signals chan<- os.Signal)
+	// Managed means that the service manager of Windows or macOS has started this process.
+	Managed bool
 	// PublicLog means that all users can read Stdout.
 	PublicLog bool
 	// Service, if not nil, replaces the paths of the service of this system.

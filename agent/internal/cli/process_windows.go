@@ -55,6 +55,7 @@ func (s windowsService) Execute(
 	_ []string, requests <-chan svc.ChangeRequest, status chan<- svc.Status,
 ) (ownCode bool, code uint32) {
 	status <- pendingStatus(svc.StartPending, pendingTime)
+	s.cli.Managed = true
 	if log, err := eventlog.Open(serviceName); err == nil { // the agent also runs without a log
 		defer func() { _ = log.Close() }()
 		s.cli.PublicLog = true

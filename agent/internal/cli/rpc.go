@@ -15,7 +15,6 @@ import (
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/client"
 	"github.com/gossip/gossip/agent/internal/cli/output"
-	"github.com/gossip/gossip/agent/internal/system/osservice"
 	"github.com/gossip/gossip/agent/textfile"
 )
 
@@ -84,20 +83,6 @@ func (o *RPCOptions) Config() (client.Config, error) {
 		return cfg, err
 	}
 	return o.Env.WithLocalToken(cfg), nil
-}
-
-// WithLocalToken adds the token of the service of 'join -service', if cfg has the address of that
-// service and no other token.
-func (c *Env) WithLocalToken(cfg client.Config) client.Config {
-	if cfg.AuthKey != "" {
-		return cfg
-	}
-	paths := c.ServicePaths()
-	if token := paths.Token(cfg.Addr); token != "" {
-		cfg.AuthKey = token
-		cfg.AuthKeyFile = paths.TokenFileFor(cfg.Addr) // so that a command can follow a restart of the agent
-	}
-	return cfg
 }
 
 // GivenConfig returns the address and the credentials that the user has given. Flags override the
@@ -258,11 +243,6 @@ func WithAuthHint(err error, cfg client.Config) error {
 		hint = "the agent does not know this token, which may be revoked; check -token-file, -rpc-auth or GOSSIP_RPC_AUTH"
 	}
 	return fmt.Errorf("%w (%s)", err, hint)
-}
-
-func hasLocalToken(cfg client.Config) bool {
-	paths, err := osservice.SystemPaths()
-	return err == nil && cfg.AuthKeyFile != "" && cfg.AuthKeyFile == paths.TokenFileFor(cfg.Addr)
 }
 
 // NoteScope prints a note if a list lacks the "services" or "keys" outside the scope of the token.

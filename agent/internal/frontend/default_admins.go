@@ -20,7 +20,10 @@ func (f *Frontend) defaultAdmins(s config.Config, openRPC bool) func(net.Conn) (
 	if chosen || !f.rpcOnLoopback() {
 		return nil
 	}
-	if openRPC && canIdentify() {
+	switch {
+	case f.cfg.LocalToken != "": // administrators send that token
+		return func(net.Conn) (string, bool) { return "", false }
+	case openRPC && canIdentify():
 		return f.identify(localuser.NoGroup)
 	}
 	return nil

@@ -14,6 +14,7 @@ func TestWhenLocalUsersDifferByDefault(t *testing.T) { // not parallel: it repla
 		rpc         string
 		settings    config.Config
 		blindKernel bool
+		localToken  string
 		differ      bool
 	}{
 		"no settings":      {rpc: loopback, differ: true},
@@ -25,9 +26,14 @@ func TestWhenLocalUsersDifferByDefault(t *testing.T) { // not parallel: it repla
 		"rpc_auth":         {rpc: loopback, settings: config.Config{RPCAuth: "s"}},
 		"tokens":           {rpc: loopback, settings: config.Config{TokensFile: "t"}},
 		"socket_group":     {rpc: loopback, settings: config.Config{SocketGroup: "g"}},
+
+		"a service":                    {rpc: loopback, blindKernel: true, localToken: "t", differ: true},
+		"a service with tokens":        {rpc: loopback, blindKernel: true, localToken: "t", settings: config.Config{TokensFile: "t"}, differ: true},
+		"a service with default_level": {rpc: loopback, blindKernel: true, localToken: "t", settings: config.Config{DefaultLevel: "operate"}},
+		"a service for other hosts":    {rpc: "0.0.0.0:7373", blindKernel: true, localToken: "t"},
 	} {
 		canIdentify = func() bool { return !tt.blindKernel }
-		f := &Frontend{cfg: Config{Addrs: config.Addresses{RPC: tt.rpc}}}
+		f := &Frontend{cfg: Config{Addrs: config.Addresses{RPC: tt.rpc}, LocalToken: tt.localToken}}
 		if cfg, err := f.accessConfig(tt.settings); err != nil || (cfg.Admins != nil) != tt.differ {
 			t.Errorf("%s: got %+v, %v", name, cfg, err)
 		}

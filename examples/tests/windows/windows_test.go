@@ -72,6 +72,8 @@ END`), "")
 	await("./gossip members -status alive", "windows")
 	await("./gossip query name", "I am windows")
 	await("wine gossip.exe kv get color -rpc-addr=$WINDOWS_RPC", "blue")
+	await("wine gossip.exe kv put size large -rpc-addr=$WINDOWS_RPC", "")
+	await("! ./gossip kv put size small -rpc-addr=$WINDOWS_RPC", "-token-file") // a user without the local token
 	await("wine gossip.exe resolve linux.node -dns-addr=$WINDOWS_DNS", "A 127.0.0.1")
 	await("! wine gossip.exe agent -bind=$WINDOWS", "the address is taken")
 	key, err := expect(sh("./gossip keygen"), "")

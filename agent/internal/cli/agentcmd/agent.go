@@ -124,7 +124,7 @@ func runAgent(ctx context.Context, c *cli.Env, src *config.Source, svc *service,
 
 	ctx = p.withServiceManager(ctx)
 	if svc != nil {
-		defer svc.removeToken()
+		defer svc.token.remove()
 		if err := svc.extendPath(); err != nil {
 			return fatal("", err)
 		}
@@ -142,6 +142,11 @@ func runAgent(ctx context.Context, c *cli.Env, src *config.Source, svc *service,
 		return err
 	}
 	p.cfg = withInvitation(cfg)
+	if c.Managed && svc == nil && !check {
+		var removeToken func()
+		ctx, removeToken = p.withTokenInDataDir(ctx)
+		defer removeToken()
+	}
 
 	// From here on, the output passes through a queue, so a slow reader cannot block the agent.
 	logqueue.SurviveBrokenPipe()

@@ -2,7 +2,6 @@ package agentcmd
 
 import (
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"os"
@@ -26,10 +25,10 @@ var errStopHangs = errors.New("==> Exiting, because the agent has not stopped in
 
 // service is the state of a process that runs as that service.
 type service struct {
-	paths      osservice.Paths
-	savedToken atomic.Bool
-	stopping   atomic.Bool
-	stop       chan stopCause // receives one value, when the agent begins to stop
+	paths    osservice.Paths
+	token    localToken
+	stopping atomic.Bool
+	stop     chan stopCause // receives one value, when the agent begins to stop
 }
 
 // stopCause is why the agent stops, and how long the service manager waits for that.
@@ -39,30 +38,16 @@ type stopCause struct {
 }
 
 func newService(paths osservice.Paths) *service {
-	return &service{paths: paths, stop: make(chan stopCause, 1)}
+	return &service{paths: paths, token: localToken{paths: paths}, stop: make(chan stopCause, 1)}
 }
 
 // describe adds the local token and the exit after a hang to the host of the agent.
 func (s *service) describe(machine *host.Host, exitHung func(error)) {
-	token := rand.Text()
-	machine.LocalToken = token
-	machine.SaveLocalToken = func(rpcAddr string) error {
-		s.savedToken.Store(true)
-		return s.paths.SaveToken(token, rpcAddr)
-	}
-
+	s.token.addTo(machine)
 	machine.Exit = func(hang error) {
 		if !s.stopping.Load() { // this exit would turn a requested stop into a restart
 			exitHung(hang)
 		}
-	}
-}
-
-// removeToken removes the token of this run. An agent that has failed to start leaves the file
-// alone, because it may be that of a running agent.
-func (s *service) removeToken() {
-	if s.savedToken.Load() {
-		_ = s.paths.RemoveToken() // the token is no longer valid, and the next start replaces it
 	}
 }
 

@@ -11,3 +11,6 @@ func SystemPaths() (Paths, error) {
 	}
 	return Paths{}, nil
 }
+
+// RegisteredDataDir returns "": only Windows has a registry of services.
+func RegisteredDataDir() string { return "" }

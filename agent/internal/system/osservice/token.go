@@ -20,6 +20,10 @@ import (
 
 const tokenName = "local-token"
 
+// TokenDirVariable has the directory of the token. A service that its user has created sets it for
+// its handlers and checks.
+const TokenDirVariable = "GOSSIP_LOCAL_TOKEN_DIR"
+
 // TokenFile returns the path of the local token, for users who pass it to a program.
 func (p Paths) TokenFile() string { return filepath.Join(p.DataDir, tokenName) }
 
