@@ -50,6 +50,6 @@ locals {
 check "access_rules" {
   assert {
     condition     = length(setintersection(local.given, ["admin_group", "default_level", "rpc_auth"])) > 0
-    error_message = "agent-bootstrap sets no access rules: each user of the machine can read all entries and publish any service. Use the module host, or add to settings: admin_group = \"${var.user}\", default_level = \"read\", cluster_tokens = true. Both change the user data, which can replace machines."
+    error_message = "agent-bootstrap sets no access rules: each user of the machine can read all entries and publish any service. Use the module host, or add to settings: admin_group = \"${var.user}\", default_level = \"discover\", cluster_tokens = true. Both change the user data, which can replace machines."
   }
 }

@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	"github.com/gossip/gossip/agent/internal/system/phrase"
 )
 
 // This file decides what a level and a scope allow. authenticate.go gives root and admin_group
@@ -20,6 +22,8 @@ type Caller struct {
 	// Unprivileged callers are users of this host outside admin_group. They have the level Write only
 	// for tags, services and checks, which start no handler and run no command.
 	Unprivileged bool
+	// DiscoverOnly callers have the level Read, apart from values, events and load balancers. See Discover.
+	DiscoverOnly bool
 	// Unchecked callers have no level, because the agent cannot tell now whether their token is valid.
 	Unchecked bool
 	// TokenIgnored means that the client has sent a token, but the agent uses none. Its rights are
@@ -62,8 +66,8 @@ const (
 	Members  Kind = "members" // the list, with histories and statistics
 	Tags     Kind = "tags"
 	Services Kind = "services"
-	Checks   Kind = "checks" // by the name of their service
-	Entries  Kind = "entries"
+	Checks   Kind = "checks"  // by the name of their service
+	Entries  Kind = "entries" // to read them means their keys, sizes and versions
 	Store    Kind = "the whole store"
 	Events   Kind = "events and queries"
 	Keys     Kind = "gossip keys"
@@ -71,8 +75,11 @@ const (
 	Settings Kind = "the configuration"
 	Log      Kind = "the log" // has the commands and the output of handlers
 
-	Handlers  Kind = "commands and output of handlers" // by key
-	Deleted   Kind = "deleted values"                  // by key
+	Values    Kind = "values of entries"                 // by key
+	Outputs   Kind = "pages and script output of checks" // by the name of their service
+	Balancers Kind = "load balancers"                    // drains and deploys wait for them
+	Handlers  Kind = "commands and output of handlers"   // by key
+	Deleted   Kind = "deleted values"                    // by key
 	Scripts   Kind = "script checks"
 	Diagnoses Kind = "diagnoses" // their texts can name any key
 	// Records are the agents' own entries. Those of rollouts have old values and output of handlers.
@@ -92,15 +99,19 @@ var rules = map[Action]map[Kind]Level{
 		Services:       Read,
 		Checks:         Read,
 		Entries:        Read,
+		Values:         Read,
 		Events:         Read,
 		Diagnoses:      Read,
 		Records:        Read,
 		Externals:      Read,
+		Outputs:        Write,
 		Handlers:       Write,
 		Deleted:        Write,
 		RolloutRecords: Write,
 	},
 	Change: {
+		// Load balancers usually have no more than Read. If they were refused, drains would not wait.
+		Balancers:        Read,
 		Tags:             Write,
 		Services:         Write,
 		Checks:           Write,
@@ -132,6 +143,10 @@ func AllowSome(c Caller, action Action, kind Kind, prefix string) error {
 }
 
 func (c Caller) allow(action Action, kind Kind, name string, e extent) error {
+	// The name of a release is no secret, and its files are encrypted. So it counts as a part of its key.
+	if kind == Values && e == oneName && phrase.Service(name) != "" {
+		kind = Entries
+	}
 	if c.hasLevel(action, kind) && c.Scope.has(action, kind, name, e) {
 		return nil
 	}
@@ -140,6 +155,9 @@ func (c Caller) allow(action Action, kind Kind, name string, e extent) error {
 
 // hasLevel reports whether the caller's level allows an action. It does not look at the scope.
 func (c Caller) hasLevel(action Action, kind Kind) bool {
+	if c.DiscoverOnly && (kind == Values || kind == Events || kind == Balancers) {
+		return false
+	}
 	level := c.Level
 	openToAllUsers := kind == Tags || kind == Services || kind == Checks
 	if c.Unprivileged && !openToAllUsers {
@@ -181,7 +199,11 @@ func (c Caller) Lacks(needs Level) string {
 	if c.Unprivileged {
 		return "is not in admin_group, and needs that or a token of level " + needs.String()
 	}
-	return fmt.Sprintf("has the level %s, and needs %s", c.Level, needs)
+	level := c.Level.String()
+	if c.DiscoverOnly {
+		level = Discover
+	}
+	return fmt.Sprintf("has the level %s, and needs %s", level, needs)
 }
 
 // Denied reports whether err is a *DeniedError.

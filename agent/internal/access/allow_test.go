@@ -17,6 +17,9 @@ var lowestLevels = map[Kind]map[Action]Level{
 	Services:         {See: Read, Change: Write},
 	Checks:           {See: Read, Change: Write},
 	Entries:          {See: Read, Change: Write},
+	Values:           {See: Read, Change: Operate},
+	Outputs:          {See: Write, Change: Operate},
+	Balancers:        {See: Operate, Change: Read},
 	Store:            {See: Operate, Change: Operate},
 	Events:           {See: Read, Change: Operate},
 	Keys:             {See: Operate, Change: Operate},
@@ -61,6 +64,40 @@ func TestUnprivilegedUserChangesOnlyTagsServicesAndChecks(t *testing.T) {
 					t.Errorf("%s %s with the level %s: got %v", action, kind, level, err)
 				}
 			}
+		}
+	}
+}
+
+func TestDiscoverIsReadWithoutValuesEventsAndBalancers(t *testing.T) {
+	t.Parallel()
+	caller := Caller{Level: Read, DiscoverOnly: true}
+	for kind, lowest := range lowestLevels {
+		for action, needs := range lowest {
+			want := needs == Read && !slices.Contains([]Kind{Values, Events, Balancers}, kind)
+			if err := Allow(caller, action, kind, "a"); (err == nil) != want {
+				t.Errorf("%s %s: got %v", action, kind, err)
+			}
+		}
+	}
+	if _, err := ParseLevel(Discover); err == nil {
+		t.Error("a token can have the level discover")
+	}
+}
+
+func TestDiscoverReadsExactlyReleases(t *testing.T) {
+	t.Parallel()
+	caller := Caller{Level: Read, DiscoverOnly: true}
+	for key, want := range map[string]bool{
+		"deploy/web/release": true,
+
+		"": false, "deploy/": false, "deploy/release": false, "deploy//release": false, "deploy/web/release-notes": false,
+		"deploy/web/release/": false, "deploy/web/env": false, "deploy/a/b/release": false, "app/deploy/web/release": false,
+	} {
+		if err := Allow(caller, See, Values, key); (err == nil) != want {
+			t.Errorf("the key %q: got %v", key, err)
+		}
+		if AllowSome(caller, See, Values, key) == nil || AllowAll(caller, See, Values, key) == nil {
+			t.Errorf("the prefix %q is allowed", key)
 		}
 	}
 }

@@ -27,6 +27,8 @@ type Config struct {
 	Names map[string]Level
 	// Default is the level of clients on this host without credentials. Other clients have None.
 	Default Level
+	// DiscoverOnly limits a Default of Read; see Caller.DiscoverOnly.
+	DiscoverOnly bool
 	// Admins, unless nil, identifies the local user of a connection. Admins have the level Operate.
 	// Other users have at most Write, and are unprivileged.
 	Admins func(net.Conn) (user string, admin bool)
@@ -105,10 +107,10 @@ func (p *policy) callerWithoutToken(c Client) Caller {
 // administrators (p.Admins), these get the level Operate, and all other users at most Write.
 func (p *policy) localCaller(peer *Peer) Caller {
 	if p.Admins == nil {
-		return Caller{Name: Anonymous, Level: p.Default}
+		return Caller{Name: Anonymous, Level: p.Default, DiscoverOnly: p.DiscoverOnly}
 	}
 
-	caller := Caller{Name: Anonymous, Level: min(p.Default, Write), Unprivileged: true}
+	caller := Caller{Name: Anonymous, Level: min(p.Default, Write), Unprivileged: true, DiscoverOnly: p.DiscoverOnly}
 	if peer == nil {
 		return caller
 	}
@@ -128,6 +130,7 @@ func (p *policy) localCaller(peer *Peer) Caller {
 	if peer.admin {
 		caller.Level = Operate
 		caller.Unprivileged = false
+		caller.DiscoverOnly = false
 	}
 	return caller
 }

@@ -171,7 +171,7 @@ func (g *Guard) check(w *watch) {
 }
 
 func sameRights(a, b Caller) bool {
-	if a.Level != b.Level || a.Unprivileged != b.Unprivileged {
+	if a.Level != b.Level || a.Unprivileged != b.Unprivileged || a.DiscoverOnly != b.DiscoverOnly {
 		return false
 	}
 	return a.Scope == b.Scope || a.Scope.Key() == b.Scope.Key()

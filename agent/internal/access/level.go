@@ -43,6 +43,24 @@ func ParseLevel(name string) (Level, error) {
 	return None, fmt.Errorf("unknown level %q: use none, read, write or operate", name)
 }
 
+// Discover is a value of the setting default_level, and no level of tokens or certificates. It allows
+// what DNS shows to all users, the state of the cluster, and the names of keys. It is Read without
+// the values of entries, without events, and without the right to register a load balancer.
+const Discover = "discover"
+
+// StatLevel is a key in the section "gossip" of the statistics. It is Discover for such a caller, and
+// otherwise absent. A client can then omit the requests that the agent would refuse and log.
+const StatLevel = "client_level"
+
+// ParseDefault reads a value of default_level.
+func ParseDefault(name string) (level Level, discoverOnly bool, err error) {
+	if name == Discover {
+		return Read, true, nil
+	}
+	level, err = ParseLevel(name)
+	return level, false, err
+}
+
 // Levels returns the names of the levels.
 func Levels() []string { return slices.Clone(names) }
 

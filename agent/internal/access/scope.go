@@ -139,15 +139,17 @@ func (s *Scope) has(action Action, kind Kind, name string, e extent) bool {
 	}
 
 	switch kind {
+	case Balancers: // a registration is checked by the services and keys that it names
+		return true
 	case Externals:
 		// These entries define external services and failover rules. The scope must include both
 		// the key of the entry and every service.
 		return s.has(action, Entries, name, e) && s.has(action, Services, "", allBelow)
-	case Entries, Handlers, Deleted:
+	case Entries, Values, Handlers, Deleted:
 		byPrefix := func(prefix string) bool { return e.matchesPrefix(strings.TrimSuffix(prefix, All), name) }
 		byKey := func(key string) bool { return e.matchesName(key, name) }
 		return slices.ContainsFunc(s.Keys, byPrefix) || slices.ContainsFunc(s.ExactKeys, byKey)
-	case Services, Checks, ExternalServices, Failover:
+	case Services, Checks, Outputs, ExternalServices, Failover:
 		return slices.ContainsFunc(s.Services, func(pattern string) bool {
 			return e.matches(strings.ToLower(pattern), strings.ToLower(name))
 		})

@@ -50,8 +50,8 @@ func TestScopeWithOneKey(t *testing.T) {
 func TestKindsOfAScope(t *testing.T) {
 	t.Parallel()
 	all := []string{All}
-	byKey := []Kind{Entries, Handlers, Deleted}
-	byService := []Kind{Services, Checks, ExternalServices, Failover}
+	byKey := []Kind{Entries, Values, Handlers, Deleted}
+	byService := []Kind{Services, Checks, Outputs, ExternalServices, Failover}
 	for _, tt := range []struct {
 		scope Scope
 		open  []Kind
@@ -67,7 +67,7 @@ func TestKindsOfAScope(t *testing.T) {
 	} {
 		for kind, actions := range lowestLevels {
 			for action := range actions {
-				want := slices.Contains(tt.open, kind) || (action == See && kind == Members)
+				want := slices.Contains(tt.open, kind) || (action == See && kind == Members) || kind == Balancers
 				err := Allow(Caller{Level: Operate, Scope: &tt.scope}, action, kind, "a")
 				if (err == nil) != want {
 					t.Errorf("%s %s with %s: got %v", action, kind, &tt.scope, err)

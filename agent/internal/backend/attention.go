@@ -10,6 +10,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/access"
 	"github.com/gossip/gossip/agent/internal/backend/problems"
 	"github.com/gossip/gossip/agent/internal/view"
+	"github.com/gossip/gossip/agent/service"
 )
 
 // Attention has the fields of the same names in the JSON of 'gossip status'.
@@ -44,12 +45,15 @@ func (s Session) Attention(ctx context.Context) (Attention, error) {
 	}
 	asking.Wait()
 
-	// The other facts are read last, because they take no time.
+	// The other facts are read last, because they take little time.
 	snap := s.view().Load()
 	facts.Nodes.Confidence = &snap.Confidence.Confidence
 	for _, m := range snap.Nodes() {
 		facts.Nodes.Members = append(facts.Nodes.Members, view.ToAPI(m, snap.Marks.Of(m.Name)))
 	}
+	problems.AddOutputs(facts.Nodes.Members, "", func(m api.Member) []service.Instance {
+		return s.withOutputs(ctx, m.Name, m.Registered)
+	})
 	facts.Deploys, errDeploys = readDeploys()
 	errSites = s.b.cfg.Entries.Synced()
 	if errSites == nil {

@@ -35,7 +35,7 @@ func (s Session) Balancers(service string) ([]balancer.State, error) {
 	includesService := func(names []string) bool {
 		return slices.ContainsFunc(names, func(name string) bool { return strings.EqualFold(name, service) })
 	}
-	list := s.b.cfg.Balancers.States(s.b.hasFailoverRule)
+	list := s.b.cfg.Balancers.States(s.b.hasFailoverRule, s.sees(access.Values, ""))
 	unrelated := func(b balancer.State) bool { return !includesService(b.Services) }
 	list = slices.DeleteFunc(list, unrelated)
 

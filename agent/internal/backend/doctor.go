@@ -54,8 +54,9 @@ func (b *Backend) answerHealth(from string, body []byte, _ int) ([]byte, error) 
 func queueDepths(s cluster.Status) [3]int { return [3]int{s.Intents, s.Queries, s.Events} }
 
 // doctor examines this agent, and tests the network between it and the member req.Node, or all live
-// members if that is empty. It returns peer.ErrUnknownMember for an unknown name.
-func (b *Backend) doctor(ctx context.Context, req api.DoctorRequest) (api.DoctorResponse, error) {
+// members if that is empty. It returns peer.ErrUnknownMember for an unknown name. withValues means
+// that the caller may read the values of entries, which the errors of load balancers can quote.
+func (b *Backend) doctor(ctx context.Context, req api.DoctorRequest, withValues bool) (api.DoctorResponse, error) {
 	if err := b.cfg.Hang(); err != nil { // the tests would wait for the blocked part
 		return api.DoctorResponse{Local: []api.Finding{{ //nolint:nilerr // the hang is the diagnosis
 			Check:  "ready",
@@ -90,7 +91,7 @@ func (b *Backend) doctor(ctx context.Context, req api.DoctorRequest) (api.Doctor
 		local.Failover = b.cfg.Sites.Load().Check(allServices)
 		local.Credentials = b.examineCredentials()
 		local.KeyringFile = b.cfg.Cluster.Keys().CheckFile()
-		local.Balancers = b.cfg.Balancers.Examine(ctx, b.hasFailoverRule)
+		local.Balancers = b.cfg.Balancers.Examine(ctx, b.hasFailoverRule, withValues)
 		local.Undos = b.cfg.Deploys.ExamineUndos()
 		local.Redirects = examineRedirects(snap)
 		local.Stores = b.compareStores(ctx, tested)

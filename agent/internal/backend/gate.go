@@ -55,9 +55,23 @@ func (s Session) Gate(ctx context.Context, req api.GateRequest) (api.GateRespons
 	}
 
 	for i, m := range s.b.awaitGates(ctx, names, req, until) {
+		if !s.seesOutputs() {
+			dropOutputs(m.Instances)
+		}
 		resp.Members[names[i]] = *m
 	}
 	return resp, nil
+}
+
+// dropOutputs removes the output of each check that may have a page, or may be a script.
+func dropOutputs(instances []gate.Instance) {
+	for _, i := range instances {
+		for n, c := range i.Checks {
+			if !c.TTL {
+				i.Checks[n].Output = ""
+			}
+		}
+	}
 }
 
 func checkGate(req api.GateRequest) error {

@@ -16,7 +16,7 @@ func (s Session) Requests(ctx context.Context, req api.RequestsRequest) (api.Req
 
 	// The reason and the problems can name other services, so a caller with a scope does not get them.
 	if s.sees(access.Diagnoses, "") {
-		resp.Problems = s.b.cfg.Balancers.ProblemsOf(req.Service, s.b.hasFailoverRule)
+		resp.Problems = s.b.cfg.Balancers.ProblemsOf(req.Service, s.b.hasFailoverRule, s.sees(access.Values, ""))
 	} else if resp.Balanced && resp.Uncounted != "" {
 		resp.Uncounted = "a load balancer does not count them; " + hiddenDetails
 	}

@@ -82,6 +82,9 @@ func (s Session) Why(ctx context.Context, req api.WhyRequest) (api.WhyResponse, 
 	for i := range resp.Entries {
 		s.hideTags(&resp.Entries[i])
 	}
+	if resp.Status == api.StatusAlive {
+		resp.Services = s.withOutputs(ctx, req.Node, resp.Services)
+	}
 	return resp, err
 }
 
@@ -97,7 +100,7 @@ func (s Session) Doctor(ctx context.Context, req api.DoctorRequest) (api.DoctorR
 	if err := s.allow(access.See, access.Diagnoses, ""); err != nil {
 		return api.DoctorResponse{}, err
 	}
-	return s.b.doctor(ctx, req)
+	return s.b.doctor(ctx, req, s.sees(access.Values, ""))
 }
 
 // Join contacts members, and returns how many were reached.
@@ -197,7 +200,7 @@ func (s Session) Subscribe() (*event.Cursor, error) {
 		return nil, err
 	}
 	cursor := s.b.cfg.Events.Subscribe()
-	if s.caller.Scope != nil {
+	if s.caller.Scope != nil || !s.sees(access.Events, "") {
 		cursor.Filter = s.visibleEvent
 	}
 	return cursor, nil

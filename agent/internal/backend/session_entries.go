@@ -44,6 +44,23 @@ func (s Session) allowRead(key string, isPrefix bool) error {
 	return s.allowReadKey(key)
 }
 
+// allowValue checks that the caller may read a key and its value.
+func (s Session) allowValue(key string) error {
+	if err := s.allowReadKey(key); err != nil {
+		return err
+	}
+	return s.allow(access.See, access.Values, key)
+}
+
+// allowValues is allowValue for at least some of the keys below a prefix. A caller that may read only
+// releases is refused, because a template would conclude from such a list that all else was deleted.
+func (s Session) allowValues(prefix string) error {
+	if err := s.allowReadPrefix(prefix); err != nil {
+		return err
+	}
+	return s.allowSome(access.See, access.Values, prefix)
+}
+
 func (s Session) visibleEntries(list []api.Entry) []api.Entry {
 	return slices.DeleteFunc(list, func(e api.Entry) bool { return !s.sees(kindOf(e.Key), e.Key) })
 }
@@ -86,9 +103,19 @@ func (s Session) KVRoom(ctx context.Context, req api.KVRoomRequest) (api.KVRoomR
 // allowList checks a list. An export must be complete, so the caller must be allowed to read all of it.
 func (s Session) allowList(req api.KVListRequest) error {
 	if !req.Whole && !req.Export {
-		return s.allowRead(req.Key, req.Prefix)
+		switch {
+		case req.NoData:
+			return s.allowRead(req.Key, req.Prefix)
+		case req.Prefix:
+			return s.allowValues(req.Key)
+		default:
+			return s.allowValue(req.Key)
+		}
 	}
 	if err := s.allowAll(access.See, kindOf(req.Key), req.Key); err != nil {
+		return err
+	}
+	if err := s.allowAll(access.See, access.Values, req.Key); err != nil {
 		return err
 	}
 
@@ -126,9 +153,25 @@ func (s Session) KVList(ctx context.Context, req api.KVListRequest) (api.KVListR
 
 // KVWatch waits for changes of entries.
 func (s Session) KVWatch(ctx context.Context, req api.KVWatchRequest) (api.KVWatchResponse, error) {
+	if err := s.allowValues(req.Prefix); err != nil {
+		return api.KVWatchResponse{}, err
+	}
+	return s.awaitChanges(ctx, req)
+}
+
+// KVWatchKeys is KVWatch without the values.
+func (s Session) KVWatchKeys(ctx context.Context, req api.KVWatchRequest) (api.KVWatchResponse, error) {
 	if err := s.allowReadPrefix(req.Prefix); err != nil {
 		return api.KVWatchResponse{}, err
 	}
+	resp, err := s.awaitChanges(ctx, req)
+	for i := range resp.Changes {
+		resp.Changes[i].Value = nil
+	}
+	return resp, err
+}
+
+func (s Session) awaitChanges(ctx context.Context, req api.KVWatchRequest) (api.KVWatchResponse, error) {
 	resp, err := s.b.cfg.Entries.Await(ctx, req)
 	resp.Changes = s.visibleEntries(resp.Changes)
 	s.b.describeKeys(resp.Changes)
@@ -145,7 +188,7 @@ func (s Session) KVIndex(key string, prefix bool) (EntryIndex, error) {
 
 // KVHistory returns the latest versions of an entry.
 func (s Session) KVHistory(ctx context.Context, req api.KVHistoryRequest) (api.KVHistoryResponse, error) {
-	if err := s.allowReadKey(req.Key); err != nil {
+	if err := s.allowValue(req.Key); err != nil {
 		return api.KVHistoryResponse{}, err
 	}
 	resp, err := s.b.cfg.Entries.History(ctx, req)

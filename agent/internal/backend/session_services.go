@@ -81,8 +81,17 @@ func (s Session) LocalServices() ([]LocalService, error) {
 	if err := s.allowSome(access.See, access.Services, ""); err != nil {
 		return nil, err
 	}
-	local := s.b.cfg.Registry.Services()
-	return slices.DeleteFunc(local, func(l LocalService) bool { return !s.seesService(l.Name) }), nil
+	local := slices.DeleteFunc(s.b.cfg.Registry.Services(), func(l LocalService) bool { return !s.seesService(l.Name) })
+	if s.seesOutputs() {
+		for i, l := range local {
+			local[i].Instance.Output = l.FullOutput()
+		}
+		return local, nil
+	}
+	for _, l := range local {
+		hideOutputs(l.Checks)
+	}
+	return local, nil
 }
 
 // LocalChecks returns the checks of this agent. Those of the node are part of every service.
@@ -90,7 +99,11 @@ func (s Session) LocalChecks() ([]LocalCheck, error) {
 	if err := s.allowSome(access.See, access.Checks, ""); err != nil {
 		return nil, err
 	}
-	return s.visibleChecks(), nil
+	checks := s.visibleChecks()
+	if !s.seesOutputs() {
+		hideOutputs(checks)
+	}
+	return checks, nil
 }
 
 func (s Session) visibleChecks() []LocalCheck {

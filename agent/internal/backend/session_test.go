@@ -17,7 +17,7 @@ func TestLevelOfEachOperation(t *testing.T) {
 	t.Parallel()
 	needs := map[string]access.Level{}
 	for level, names := range map[access.Level]string{
-		access.Read: `Gate View SeeServices SeeSiteServices SeeServiceID Stats Metrics Coordinate Recent Why Doctor Versions Subscribe KVList KVWatch KVIndex KVHistory KVProtected
+		access.Read: `Gate View SeeServices SeeSiteServices SeeServiceID Stats Metrics Coordinate Recent Why Doctor Versions Subscribe KVList KVWatch KVWatchKeys KVIndex KVHistory KVProtected
 			KVStatus Services LocalServices LocalChecks Balancer BalancerAnswer Balancers Requests Attention
 			SeeAnyService SeeEvents RoundTrips UserEvents MemberChecks Sites SiteAge SiteChanges SiteView SiteIdentity FailoverList FailoverCheck FailoverView Route`,
 		access.Write: `UpdateTags KVWrite KVRoom KVProtect Register ServiceRegister ServiceDeregister ServiceMaintenance Undamp

@@ -77,6 +77,9 @@ func (s Session) visibleStats(stats api.Stats) api.Stats {
 		stats[api.StatsScope] = s.caller.Scope.Limits()
 		clear(stats["event_handlers"]) // has the names of all events
 	}
+	if s.caller.DiscoverOnly {
+		stats["gossip"][access.StatLevel] = access.Discover
+	}
 	if !s.sees(access.Handlers, "") {
 		for event := range stats["event_handlers"] {
 			stats["event_handlers"][event] = hidden

@@ -203,10 +203,10 @@ func (s Session) ServiceUpdateFinish(_ context.Context, req api.ServiceUpdateFin
 // Balancer registers a load balancer, so that updates wait for it. It returns a function that sends
 // the agent's questions to the load balancer until its context ends. The caller must call that
 // function, because only its end detaches the load balancer.
-//
-// The level read is enough, because load balancers usually have no more. If they were refused,
-// updates would not wait for them.
 func (s Session) Balancer(req api.BalancerRequest) (func(context.Context, func(api.BalancerQuestion)), error) {
+	if err := s.allow(access.Change, access.Balancers, req.Name); err != nil {
+		return nil, err
+	}
 	if err := s.SeeServices(req.Services...); err != nil {
 		return nil, err
 	}
@@ -236,7 +236,7 @@ func (s Session) Balancer(req api.BalancerRequest) (func(context.Context, func(a
 
 // BalancerAnswer records the answer of a load balancer. Only that one knows the ID of the question.
 func (s Session) BalancerAnswer(_ context.Context, a api.BalancerAnswer) (api.Done, error) {
-	if err := s.allow(access.See, access.Members, ""); err != nil {
+	if err := s.allow(access.Change, access.Balancers, a.Name); err != nil {
 		return api.Done{}, err
 	}
 	return api.Done{}, s.b.cfg.Balancers.Record(a)

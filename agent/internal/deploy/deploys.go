@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/access"
 	"github.com/gossip/gossip/agent/internal/deploy/findings"
 	"github.com/gossip/gossip/agent/internal/deploy/rollout"
 	"github.com/gossip/gossip/agent/internal/entries/kvhandler"
@@ -106,7 +107,10 @@ func (s Session) describeStable(key string, list []api.Rollout) (deployed Deploy
 	deployed.Key = key
 	if e := s.store.Stable().Get(key); e != nil && !e.Deleted {
 		value = e.Value
-		deployed.Release = release(e.Value)
+		deployed.Release = &Release{Size: len(e.Value)}
+		if s.permit.Sees(access.Values, key) {
+			deployed.Release = release(e.Value)
+		}
 		deployed.Version = uint64(e.Version)
 		deployed.Time = e.Version.Time()
 	}
@@ -182,7 +186,7 @@ const (
 type MemberRelease struct {
 	Name    string   `json:"name"`
 	Role    string   `json:"role"`
-	Release *Release `json:"release,omitempty"` // nil if this agent does not know the value
+	Release *Release `json:"release,omitempty"` // nil if the value is unknown, or hidden
 	// Handlers is "running" or "failed" if the member may not run the release yet.
 	Handlers kvhandler.State `json:"handlers,omitempty"`
 	// Instances are the IDs of the member's instances that the rollouts of the key select.
@@ -202,9 +206,11 @@ func (s Session) Releases(ctx context.Context, key string) (Releases, error) {
 	if err != nil {
 		return Releases{}, err
 	}
-	history, err := s.KVHistory(ctx, api.KVHistoryRequest{Key: key})
-	if err != nil {
-		return Releases{}, err
+	var history api.KVHistoryResponse
+	if s.permit.Sees(access.Values, key) {
+		if history, err = s.KVHistory(ctx, api.KVHistoryRequest{Key: key}); err != nil {
+			return Releases{}, err
+		}
 	}
 	list, err := s.visibleRollouts(key)
 	if err != nil {
@@ -228,7 +234,7 @@ func (s Session) describeReleases(status api.KVStatusResponse, history api.KVHis
 	var candidate *Release
 	phases := map[string]api.RolloutPhase{}
 	if r := status.Rollout; r != nil {
-		if values := s.rollouts.Values(r.ID); values != nil {
+		if values := s.rollouts.Values(r.ID); values != nil && s.seesValues(*r) {
 			candidate = release(values.Candidate)
 		}
 		for _, m := range r.Members {

@@ -131,6 +131,9 @@ func (s Session) visibleRollouts(key string) ([]api.Rollout, error) {
 
 // seesValues reports whether the caller may read the values of a rollout, which may be deleted by now.
 func (s Session) seesValues(r api.Rollout) bool {
+	if !s.permit.Sees(access.Values, r.Key) {
+		return false
+	}
 	return !r.State.Ended() || s.permit.SeesVersion(r.Key, cmp.Or(r.StableVersion, r.Version))
 }
 

@@ -100,7 +100,7 @@ func (f *Frontend) accessConfig(s config.Config) (cfg access.Config, err error) 
 	if s.RPCAuth != "" {
 		level = access.None // this secret protects the agent from other users of the host, too
 	}
-	if cfg.Default, err = access.ParseLevel(cmp.Or(s.DefaultLevel, level.String())); err != nil {
+	if cfg.Default, cfg.DiscoverOnly, err = access.ParseDefault(cmp.Or(s.DefaultLevel, level.String())); err != nil {
 		return cfg, err
 	}
 

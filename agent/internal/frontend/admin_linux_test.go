@@ -43,6 +43,33 @@ func TestAdminGroup(t *testing.T) {
 	}
 }
 
+// The settings are those that init and join write, now and in 0.10.0.
+func TestUserOutsideAdminGroup(t *testing.T) {
+	t.Parallel()
+	curl, err := exec.LookPath("curl")
+	if err != nil || os.Geteuid() != 0 {
+		t.Skip("requires root and curl:", err)
+	}
+	for level, readsValues := range map[string]bool{"discover": false, "read": true} {
+		f := newFixture(t, func(cfg *agent.Config) { cfg.AdminGroup, cfg.DefaultLevel = "0", level })
+		f.write(api.KVWrite{Key: api.DeployKey("web"), Value: []byte("v1")})
+		for path, want := range map[string]bool{
+			"/v1/kv/mine/key": readsValues, "/v1/event/list": readsValues,
+			"/v1/kv/?keys": true, "/v1/kv/deploy/web/release": true, "/v1/health/service/mine": true, "/metrics": true,
+		} {
+			const nobody = 65534
+			cmd := exec.CommandContext(t.Context(), curl, "-qfsS", "--noproxy", "*", fmt.Sprint("http://", f.agent.HTTPAddr(), path))
+			cmd.Dir, cmd.SysProcAttr = "/", &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: nobody, Gid: nobody}}
+			if out, err := cmd.CombinedOutput(); (err == nil) != want {
+				t.Errorf("%s, %s: got %s, %v", level, path, out, err)
+			}
+			if got := f.http("", "GET", path, ""); got.refused {
+				t.Errorf("%s, %s as root: got %+v", level, path, got)
+			}
+		}
+	}
+}
+
 func TestDoctorWarnsOfLocalUsers(t *testing.T) {
 	t.Parallel()
 	for name, change := range map[string]func(*agent.Config){

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/gossip/gossip/agent"
 	"github.com/gossip/gossip/agent/agenttest"
 	"github.com/gossip/gossip/agent/api"
 )
@@ -28,6 +29,21 @@ func (f *fixture) announce(token string, services ...string) (refusal string) {
 		return !strings.Contains(refusal, "already connected")
 	}, func() string { return refusal })
 	return refusal
+}
+
+func TestWhoMayRegisterALoadBalancer(t *testing.T) {
+	t.Parallel()
+	for level, refused := range map[string]bool{"discover": true, "read": false} {
+		f := newFixture(t, func(cfg *agent.Config) { cfg.DefaultLevel = level })
+		if refusal := f.announce("", "mine"); (refusal != "") != refused {
+			t.Errorf("%s: got the refusal %q", level, refusal)
+		}
+		for name, token := range map[string]string{"read": f.reader, "scoped": f.scoped} {
+			if refusal := f.announce(token, "mine"); refusal != "" {
+				t.Errorf("%s, with the %s token: got the refusal %q", level, name, refusal)
+			}
+		}
+	}
 }
 
 func TestScopeKeepsStoppedBalancerOfOthers(t *testing.T) {

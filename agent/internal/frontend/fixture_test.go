@@ -143,7 +143,7 @@ func (f *fixture) dial(token string) *client.Client {
 
 // roll completes a rollout for a service, and returns its ID.
 func (f *fixture) roll(key, service, value string) string {
-	c := f.dial("")
+	c := f.dial(f.writer)
 	r, err := c.RolloutStart(f.Context(), api.RolloutStartRequest{
 		Key: key, Value: []byte(value), Options: api.RolloutOptions{Service: service, NoDrain: true, Watch: new(api.Duration)},
 	})

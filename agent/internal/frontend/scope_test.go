@@ -30,24 +30,33 @@ func TestEveryRouteAndCommand(t *testing.T) {
 	agenttest.Poll(t, "both events are listed", func() bool {
 		return strings.Count(f.http(f.reader, "GET", "/v1/event/list", "").text, `"Name"`) == len(bothNames)
 	}, func() string { return "" })
+	f.tryAll(httpRoutes(), httpRules, f.sendHTTP)
+	f.tryAll(rpc.Commands(), rpcRules, f.sendRPC)
+}
+
+// httpRoutes returns the routes of the agent's own tables, such as "GET /v1/kv/".
+func httpRoutes() []string {
 	routes := []string{"GET /metrics"}
 	for prefix, table := range map[string][]string{consulapi.Prefix: consulapi.Routes(), webapi.Prefix: webapi.Routes()} {
 		for _, route := range table {
 			routes = append(routes, strings.Replace(route, " ", " "+prefix, 1))
 		}
 	}
-	f.tryAll(routes, httpRules, func(route string, r rule, token, name string) result {
-		method, path, _ := strings.Cut(route, " ")
-		rest, _ := r.request.(string)
-		return f.http(token, method, path+strings.ReplaceAll(rest, "NAME", name), strings.ReplaceAll(r.body, "NAME", name))
-	})
-	f.tryAll(rpc.Commands(), rpcRules, func(command string, r rule, token, name string) result {
-		var body any
-		if r.request != nil {
-			body = r.request.(func(string) any)(name)
-		}
-		return f.rpc(token, command, body)
-	})
+	return routes
+}
+
+func (f *fixture) sendHTTP(route string, r rule, token, name string) result {
+	method, path, _ := strings.Cut(route, " ")
+	rest, _ := r.request.(string)
+	return f.http(token, method, path+strings.ReplaceAll(rest, "NAME", name), strings.ReplaceAll(r.body, "NAME", name))
+}
+
+func (f *fixture) sendRPC(command string, r rule, token, name string) result {
+	var body any
+	if r.request != nil {
+		body = r.request.(func(string) any)(name)
+	}
+	return f.rpc(token, command, body)
 }
 
 func (f *fixture) tryAll(table []string, rules map[string]rule, send func(route string, r rule, token, name string) result) {

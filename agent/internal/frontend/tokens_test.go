@@ -233,6 +233,27 @@ func TestReloadOfAccess(t *testing.T) {
 	}
 }
 
+// A stream that was opened with the level read must not go on to deliver values and events.
+func TestLoweringToDiscoverEndsOpenStreams(t *testing.T) {
+	t.Parallel()
+	var cfg agent.Config
+	f := newFixture(t, func(c *agent.Config) {
+		c.DefaultLevel = "read"
+		cfg = *c
+	})
+	c := f.dial("")
+	_, err := c.Stream(t.Context(), "user")
+	f.check(err)
+	cfg.DefaultLevel = "discover"
+	_, err = f.agent.Reload(cfg)
+	f.check(err)
+	select {
+	case <-c.Done():
+	case <-time.After(30 * time.Second):
+		t.Error("the connection stays open")
+	}
+}
+
 func TestTokenAtAnAgentThatIsNotReady(t *testing.T) {
 	t.Parallel()
 	f := &fixture{T: t, agent: agenttest.Start(t, "n1", func(cfg *agent.Config) {

@@ -99,7 +99,7 @@ func resultsOf(i service.Instance, checks []Check, last service.Instance) []serv
 		}
 		results[n] = service.Result{Status: status}
 		if status != service.Passing && outputs < maxOutputs {
-			results[n] = resultWithOutput(status, c.Output, lastPublished[c.ID])
+			results[n] = resultWithOutput(status, c, lastPublished[c.ID])
 			outputs++
 		}
 	}
@@ -112,12 +112,13 @@ func resultsOf(i service.Instance, checks []Check, last service.Instance) []serv
 
 // resultWithOutput returns the result to publish for a check that does not pass. While the status
 // stays the same, it keeps the published output, so that each run of the check causes no traffic.
-func resultWithOutput(status service.Status, output string, published service.Result) service.Result {
+func resultWithOutput(status service.Status, c Check, published service.Result) service.Result {
 	hasOutput := published.Output != "" && published.Output != noResult
 	if published.Status == status && hasOutput {
-		return published
+		// The output may be from an earlier run of the agent, which has published all of it.
+		return service.Result{Status: status, Output: check.Public(c.Type, published.Output)}
 	}
-	return service.Result{Status: status, Output: check.Summary(output, maxOutput)}
+	return service.Result{Status: status, Output: check.Summary(check.Public(c.Type, c.Output), maxOutput)}
 }
 
 // nodeRecord returns the checks, tagged addresses, maintenance and drain of the node, as an instance

@@ -35,6 +35,28 @@ type Check struct {
 	check.Result
 }
 
+// explain returns the output of an instance whose status comes from this check.
+func (c Check) explain(output string) string {
+	text := c.Name + ": " + check.Summary(output, maxOutput)
+	if c.PortClosed {
+		text += " (" + check.PortClosedReason + ")"
+	}
+	return text
+}
+
+// FullOutput returns Instance.Output with what check.Public has removed from it.
+func (s Service) FullOutput() string {
+	if s.Instance.Status == service.Passing {
+		return s.Instance.Output
+	}
+	for _, c := range s.Checks {
+		if c.Result.Status == s.Instance.Status && s.Instance.Output == c.explain(check.Public(c.Type, c.Output)) {
+			return c.explain(c.Output)
+		}
+	}
+	return s.Instance.Output
+}
+
 // Services returns the services of this agent, sorted by ID.
 func (r *Registry) Services() []Service {
 	r.mu.Lock()
@@ -300,10 +322,7 @@ func (r *Registry) applyChecks(i *service.Instance, checks []Check, last *servic
 		case !c.Since.IsZero(): // the check has a result
 			delete(r.resumed, c.ID)
 			if status.Worse(i.Status) { // a passing check may have a whole page, which need not be read
-				output = c.Name + ": " + check.Summary(c.Output, maxOutput)
-				if c.PortClosed {
-					output += " (" + check.PortClosedReason + ")"
-				}
+				output = c.explain(check.Public(c.Type, c.Output))
 			}
 		case known && status.Worse(last.Status) && r.resumed[c.ID]:
 			// The check has not run since a quick restart of the agent. Until it has, it does not make

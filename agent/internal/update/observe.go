@@ -2,7 +2,9 @@ package update
 
 import (
 	"cmp"
+	"errors"
 	"slices"
+	"strings"
 
 	"github.com/gossip/gossip/agent/gate"
 	"github.com/gossip/gossip/agent/internal/registry"
@@ -77,6 +79,30 @@ func gateChecks(checks []registry.Check, serviceID string) (list []gate.Check) {
 		}
 	}
 	return list
+}
+
+// PublicText returns the text of an error for readers that may not see the pages of checks, or the
+// output of their scripts.
+func (up *Updater) PublicText(err error) string {
+	failed, ok := errors.AsType[*gate.CheckError](err)
+	if !ok || failed.Status == "" { // without a status, the gate has written the output
+		return err.Error()
+	}
+
+	// Checks can share a name, and this one may be gone by now. So the output stays only as far as
+	// each check with the name allows, and not at all without one.
+	public := *failed
+	found := false
+	for _, c := range up.cfg.Registry.Checks() {
+		if c.ServiceID == failed.Instance && cmp.Or(c.Name, c.ID) == failed.Check {
+			found = true
+			public.Output = check.Public(c.Type, public.Output)
+		}
+	}
+	if !found {
+		public.Output = "the check was removed since"
+	}
+	return strings.ReplaceAll(err.Error(), failed.Error(), public.Error())
 }
 
 // Recheck discards the last results of the checks that need new ones at a stage, and runs these at once.

@@ -122,7 +122,7 @@ func (u *Update) VerifyWith(ctx context.Context, patience time.Duration) (gate.V
 		}
 
 		if failed := cmp.Or(v.Worse, v.Critical()); failed != nil {
-			u.reportWait(WaitChecks, failed.Error())
+			u.reportWait(WaitChecks, u.updater.PublicText(failed))
 		}
 		select {
 		case <-next:

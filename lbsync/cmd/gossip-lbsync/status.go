@@ -133,6 +133,9 @@ func writeAgentStatus(b *strings.Builder, s reconcile.Status) {
 	if s.Agent.Error != "" {
 		fmt.Fprintf(b, "  %s\n", s.Agent.Error)
 	}
+	if s.Agent.Refusal != "" {
+		fmt.Fprintf(b, "  %s\n", s.Agent.Refusal)
+	}
 	if s.Agent.Distrust != "" {
 		fmt.Fprintf(b, "  failed servers are not removed: %s\n", s.Agent.Distrust)
 	} else if s.Agent.Isolated != "" {

@@ -35,6 +35,7 @@ type AgentStatus struct {
 	Members   map[string]int `json:"members"` // by status
 	Distrust  string         `json:"distrust,omitempty"`
 	Isolated  string         `json:"isolated,omitempty"` // the agent's evidence
+	Refusal   string         `json:"refusal,omitempty"`  // why drains do not wait for this load balancer
 }
 
 // ServiceStatus is the status of a service.
@@ -164,6 +165,7 @@ func (l *Loop) Status() Status {
 			Since:     view.Since,
 			Members:   map[string]int{},
 			Distrust:  distrust,
+			Refusal:   l.refusalText(),
 		},
 	}
 	out.Problems = l.problems()

@@ -16,19 +16,27 @@ const minAnnounce, maxAnnounce = 50 * time.Millisecond, 2 * time.Second
 
 // ServeUpdates announces this process to the agent, and answers the questions of updates until ctx
 // ends. It reconnects after each error. It returns at once if req has neither services nor entries.
+//
+// It calls refused with the error while the agent refuses the announcement, and with nil otherwise.
 func ServeUpdates(
 	ctx context.Context, cfg config.Source, req api.BalancerRequest,
-	answer func(api.BalancerQuestion) api.BalancerAnswer, log *slog.Logger,
+	answer func(api.BalancerQuestion) api.BalancerAnswer, refused func(error), log *slog.Logger,
 ) {
 	if len(req.Services) == 0 && len(req.Entries) == 0 {
 		return
+	}
+
+	// The agent asks for a report as soon as it has accepted the announcement.
+	answerAccepted := func(q api.BalancerQuestion) api.BalancerAnswer {
+		refused(nil)
+		return answer(q)
 	}
 
 	pause := minAnnounce
 	logged := false
 	for ctx.Err() == nil {
 		start := time.Now()
-		err := answerUntilDisconnected(ctx, cfg, req, answer, log)
+		err := answerUntilDisconnected(ctx, cfg, req, answerAccepted, log)
 
 		// After a connection that has lasted for a while, reset the back-off.
 		if time.Since(start) > maxAnnounce {
@@ -37,9 +45,15 @@ func ServeUpdates(
 		}
 
 		// After a reload, the agent may still have the connection of the old configuration for a moment.
-		// So a refusal is logged only when it has lasted until the longest pause, and only once.
-		_, refused := errors.AsType[*client.RemoteError](err)
-		if refused && pause == maxAnnounce && !logged {
+		// So only a lack of rights counts at once. Other refusals must last until the longest pause.
+		_, ofAgent := errors.AsType[*client.RemoteError](err)
+		lasts := errors.Is(err, client.ErrAuth) || (ofAgent && pause == maxAnnounce)
+		if lasts {
+			refused(err)
+		} else {
+			refused(nil)
+		}
+		if lasts && !logged {
 			logged = true
 			log.Error("updates of services do not wait for this load balancer", "error", err)
 		}

@@ -139,6 +139,7 @@ func (f *statusFacts) readRest(ctx context.Context, cfg *statusConfig) {
 	asking.Go(func() {
 		f.nodes = ask(ctx, cfg, func(cl *client.Client) (resp api.MembersResponse, err error) {
 			resp.Members, resp.Confidence, err = cl.Nodes(ctx)
+			addOutputs(ctx, cl, resp.Members, "")
 			return resp, err
 		})
 	})
@@ -178,6 +179,6 @@ func (f *statusFacts) readRest(ctx context.Context, cfg *statusConfig) {
 	})
 
 	f.rollouts = ask(ctx, cfg, func(cl *client.Client) ([]api.Rollout, error) { return readRollouts(ctx, cl) })
-	f.deployed = readDeployed(ctx, cfg, f.rollouts)
+	f.deployed = readDeployed(ctx, cfg, f.stats, f.rollouts)
 	asking.Wait()
 }

@@ -7,9 +7,11 @@ import (
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/client"
+	"github.com/gossip/gossip/agent/internal/access"
 	"github.com/gossip/gossip/agent/internal/backend/problems"
 	"github.com/gossip/gossip/agent/internal/deploy/findings"
 	"github.com/gossip/gossip/agent/internal/deploy/rollout"
+	"github.com/gossip/gossip/agent/internal/system/phrase"
 )
 
 // This file reads and reports the parts of 'gossip status' that are about deploys.
@@ -89,8 +91,11 @@ func readRollouts(ctx context.Context, cl *client.Client) ([]api.Rollout, error)
 	return list, err
 }
 
-// readDeployed returns the stable values of the keys that are protected or have rollouts, sorted.
-func readDeployed(ctx context.Context, cfg *statusConfig, rollouts answer[[]api.Rollout]) answer[[]api.Entry] {
+// readDeployed returns the stable values of the keys that are protected or have rollouts, sorted. A
+// caller that may read only releases gets the other entries without their values.
+func readDeployed(
+	ctx context.Context, cfg *statusConfig, stats api.Stats, rollouts answer[[]api.Rollout],
+) answer[[]api.Entry] {
 	if rollouts.err != nil {
 		return answer[[]api.Entry]{err: rollouts.err}
 	}
@@ -107,9 +112,10 @@ func readDeployed(ctx context.Context, cfg *statusConfig, rollouts answer[[]api.
 	}
 	slices.Sort(keys)
 
+	onlyReleases := stats["gossip"][access.StatLevel] == access.Discover
 	return ask(ctx, cfg, func(cl *client.Client) (list []api.Entry, _ error) {
 		for _, key := range slices.Compact(keys) {
-			e, ok, err := cl.KVGetStable(ctx, key)
+			e, ok, err := readEntry(ctx, cl, key, !onlyReleases || phrase.Service(key) != "")
 			if err != nil {
 				return nil, err
 			}
@@ -119,6 +125,18 @@ func readDeployed(ctx context.Context, cfg *statusConfig, rollouts answer[[]api.
 		}
 		return list, nil
 	})
+}
+
+// readEntry returns the entry of a key, with its stable value or without any.
+func readEntry(ctx context.Context, cl *client.Client, key string, withValue bool) (_ api.Entry, ok bool, _ error) {
+	if withValue {
+		return cl.KVGetStable(ctx, key)
+	}
+	below, err := cl.KVList(ctx, key, withValue)
+	if err != nil || len(below) == 0 || below[0].Key != key { // the list is sorted
+		return api.Entry{}, false, err
+	}
+	return below[0], true, nil
 }
 
 func (r *statusReport) addRollouts(f statusFacts) {
@@ -175,7 +193,7 @@ func (f *statusFacts) describeDeployed(e api.Entry) deployedValue {
 		Protected: e.Protected,
 	}
 	if !e.Deleted {
-		d.Size = new(len(e.Value))
+		d.Size = new(e.Size)
 	}
 
 	// Promoted is the rollout that has brought the present value. Later is the newest rollout

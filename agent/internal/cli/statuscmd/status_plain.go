@@ -23,7 +23,8 @@ func readPlain(ctx context.Context, cl *client.Client, members []api.KVMember) m
 // isPlainKey reports whether a key exists, has no rollouts, and is not protected. A key that cannot
 // be examined is not plain.
 func isPlainKey(ctx context.Context, cl *client.Client, key string) bool {
-	if _, exists, err := cl.KVGetStable(ctx, key); err != nil || !exists { // an agent may have shortened the key
+	const withValue = false
+	if _, exists, err := readEntry(ctx, cl, key, withValue); err != nil || !exists { // an agent may have shortened the key
 		return false
 	}
 	if rollouts, err := cl.RolloutList(ctx, key); err != nil || len(rollouts) > 0 {

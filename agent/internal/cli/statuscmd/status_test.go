@@ -42,7 +42,7 @@ func TestStatusOfALargeClusterIsOneScreenOfText(t *testing.T) {
 		f.versions.value.Versions[name] = fmt.Sprint("v", i%50, evil)
 		f.stores.value.Members = append(f.stores.value.Members, api.KVMember{Name: name, Failing: 1, FailingKey: key, Unsaved: evil})
 		f.rollouts.value = append(f.rollouts.value, api.Rollout{Key: key, State: api.RolloutPaused, Reason: long})
-		f.deployed.value = append(f.deployed.value, api.Entry{Key: key, Value: []byte(evil)})
+		f.deployed.value = append(f.deployed.value, api.Entry{Key: key, Value: []byte(evil), Size: len(evil)})
 		f.sites.value.Sites = append(f.sites.value.Sites, api.Site{Name: name, State: api.SiteDown, Problem: long})
 	}
 	r := f.report()

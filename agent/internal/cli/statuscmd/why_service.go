@@ -36,6 +36,7 @@ func explainService(ctx context.Context, cl *client.Client, name string) (servic
 		return serviceReport{}, err
 	}
 	members, confidence, err := cl.Nodes(ctx)
+	addOutputs(ctx, cl, members, name)
 	r := serviceReport{Service: name, Distrust: confidence.Distrust(), Instances: describe.DecideServices(members, name)}
 	r.InvalidTags = invalidTags(members, name)
 	if err == nil {
@@ -48,6 +49,14 @@ func explainService(ctx context.Context, cl *client.Client, name string) (servic
 		err = cli.ErrSilent
 	}
 	return r, err
+}
+
+// addOutputs is problems.AddOutputs through the agent, which decides what the caller may read.
+func addOutputs(ctx context.Context, cl *client.Client, members []api.Member, name string) {
+	problems.AddOutputs(members, name, func(m api.Member) []service.Instance {
+		resp, _ := cl.Why(ctx, api.WhyRequest{Node: m.Name}) // after an error, the published output stays
+		return resp.Services
+	})
 }
 
 // text returns the output of 'gossip why' for a service: a summary, notes, and a row for each

@@ -176,6 +176,12 @@ func (w *member) ended(o outcome) decide.Host {
 	h.Done = true
 	if o.err != nil {
 		h.Error = phrase.Cut(o.err.Error(), maxError)
+		if public := phrase.Cut(w.cfg.Updater.PublicText(o.err), maxError); public != h.Error {
+			h.PublicError = public
+		}
+	}
+	if _, ofTemplate := errors.AsType[templateError](o.err); ofTemplate {
+		h.PublicError = templateFailed
 	}
 	if _, ofHandler := errors.AsType[*entries.HandlerError](o.err); ofHandler {
 		h.PublicError = decide.HandlerFailed

@@ -62,7 +62,7 @@ func (w *member) verifyReturn(phase context.Context, r decide.Report) error {
 	ctx, cancel = context.WithTimeout(phase, w.plan.BalancerWait())
 	defer cancel()
 	if err := w.update.Finish(ctx); err != nil {
-		w.notices.warn("with the stable value: " + err.Error())
+		w.notices.warn("with the stable value: " + w.cfg.Updater.PublicText(err))
 	}
 	w.warnIfStableDiffers(phase)
 	return nil

@@ -207,8 +207,19 @@ func (w *member) awaitApplied(ctx context.Context) error {
 	if err := w.cfg.Entries.AwaitHandlers(ctx, w.plan.Key); err != nil {
 		return err
 	}
-	return w.cfg.Templates(ctx, w.plan.Key)
+	if err := w.cfg.Templates(ctx, w.plan.Key); err != nil {
+		return templateError{err}
+	}
+	return nil
 }
+
+// templateError is an error of Config.Templates. It can quote the values of entries.
+type templateError struct{ error }
+
+func (e templateError) Unwrap() error { return e.error }
+
+// templateFailed is the public form of a templateError.
+const templateFailed = "a template has failed, or was late; to see why, use sudo, or a token with the level write"
 
 // awaitCandidate waits for a large value, which may arrive after the admission.
 func (w *member) awaitCandidate(phase context.Context) error {

@@ -308,14 +308,14 @@ const maxChanges = 100
 // entries sends an "entries" message with the entries that have changed, without their values, and
 // without the agents' own entries. If "more" is true, the client must read the whole list again.
 func (s *session) entries(ctx context.Context, send func(message) bool) {
-	last, err := s.backend.KVWatch(ctx, api.KVWatchRequest{}) // returns the present position
+	last, err := s.backend.KVWatchKeys(ctx, api.KVWatchRequest{}) // returns the present position
 
 	// Only a refusal is final. Other errors, such as a conflict of two stores, are temporary.
 	for !access.Denied(err) && ctx.Err() == nil {
-		last, err = s.backend.KVWatch(ctx, api.KVWatchRequest{Agent: last.Agent, Position: last.Position})
+		last, err = s.backend.KVWatchKeys(ctx, api.KVWatchRequest{Agent: last.Agent, Position: last.Position})
 		changes := last.Changes
 		if len(changes) == 0 && !last.Resync {
-			// Avoid a busy loop: while the agent stops, KVWatch returns at once.
+			// Avoid a busy loop: while the agent stops, KVWatchKeys returns at once.
 			select {
 			case <-time.After(minInterval):
 			case <-ctx.Done():
@@ -323,11 +323,7 @@ func (s *session) entries(ctx context.Context, send func(message) bool) {
 			continue
 		}
 
-		list := []api.Entry{}
-		for _, e := range changes[:min(len(changes), maxChanges)] {
-			e.Value = nil
-			list = append(list, e)
-		}
+		list := append([]api.Entry{}, changes[:min(len(changes), maxChanges)]...)
 		more := last.Resync || len(changes) > maxChanges
 		if !send(message{kind: "entries", data: map[string]any{"entries": list, "more": more}}) {
 			return

@@ -42,7 +42,7 @@ type Backend interface {
 	KVList(context.Context, api.KVListRequest) (api.KVListResponse, error)
 	KVHistory(context.Context, api.KVHistoryRequest) (api.KVHistoryResponse, error)
 	KVStatus(context.Context, api.KVStatusRequest) (api.KVStatusResponse, error)
-	KVWatch(context.Context, api.KVWatchRequest) (api.KVWatchResponse, error)
+	KVWatchKeys(context.Context, api.KVWatchRequest) (api.KVWatchResponse, error)
 	Sites(context.Context, api.SitesRequest) (api.SitesResponse, error)
 	FailoverList(context.Context, api.FailoverListRequest) (api.FailoverListResponse, error)
 	FailoverCheck(context.Context, api.FailoverCheckRequest) (api.FailoverCheckResponse, error)

@@ -65,7 +65,7 @@ func (backend) Recent(since time.Time, limit int) ([]history.Change, error) {
 	return history.New("n1", time.Now()).Changes(since, limit), nil
 }
 
-func (backend) KVWatch(ctx context.Context, _ api.KVWatchRequest) (api.KVWatchResponse, error) {
+func (backend) KVWatchKeys(ctx context.Context, _ api.KVWatchRequest) (api.KVWatchResponse, error) {
 	<-ctx.Done()
 	return api.KVWatchResponse{}, nil
 }

@@ -22,11 +22,14 @@ const (
 	stopPause   = 200 * time.Millisecond // before a terminated script runs again
 )
 
+// forbiddenOutput is the output of a script that the agent may not run.
+const forbiddenOutput = "not run, because enable_script_checks is off: turn it on, or move the check into a file"
+
 // runScript runs the command of a script check. When it ends or its time is up, its child processes
 // are stopped: otherwise a script that leaves a program behind would fill the host with them.
 func (r *Runner) runScript(ctx context.Context, c definition.Check) outcome {
 	if c.Forbidden {
-		return outcome{service.Critical, "not run, because enable_script_checks is off: turn it on, or move the check into a file"}
+		return outcome{service.Critical, forbiddenOutput}
 	}
 
 	out, err := r.execScript(ctx, c)

@@ -45,6 +45,24 @@ func Summary(output string, limit int) string {
 	return Shorten(output, limit)
 }
 
+// hiddenScriptOutput replaces the output of a script.
+const hiddenScriptOutput = "to see the output of the script, use sudo, or a token with the level write"
+
+// Public returns the part of a check's output that all members and their users may read. A page or a
+// script can print secrets, such as the environment in a stack trace. The note of a ttl check stays,
+// because its program has written it for other hosts.
+func Public(checkType, output string) string {
+	switch {
+	case checkType == definition.TypeScript && output != "" && output != forbiddenOutput:
+		return hiddenScriptOutput
+	case checkType == definition.TypeHTTP:
+		// Without a body, the label has lost its last space.
+		status, _, _ := strings.Cut(output, strings.TrimSuffix(bodyLabel, " "))
+		return status
+	}
+	return output
+}
+
 // firstWords returns the start of the text that a browser shows for a page. It omits a paragraph that
 // only repeats the words before it, because the status, the title and the heading are often the same.
 func firstWords(page, status string) string {

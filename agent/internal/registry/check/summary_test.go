@@ -35,3 +35,21 @@ func TestSummary(t *testing.T) {
 		}
 	}
 }
+
+func TestPublic(t *testing.T) {
+	t.Parallel()
+	const status = "HTTP GET http://10.0.0.1/: 503 Service Unavailable"
+	for _, tt := range []struct{ checkType, output, want string }{
+		{"http", status + " Output: secret Output: secret", status},
+		{"http", status + " Output:", status},
+		{"http", "HTTP GET http://10.0.0.1/: connection refused", "HTTP GET http://10.0.0.1/: connection refused"},
+		{"script", "secret\nexit status 2", hiddenScriptOutput},
+		{"script", "", ""},
+		{"script", forbiddenOutput, forbiddenOutput},
+		{"ttl", "a note Output: for all", "a note Output: for all"},
+	} {
+		if got := Public(tt.checkType, tt.output); got != tt.want {
+			t.Errorf("%s %q: got %q, want %q", tt.checkType, tt.output, got, tt.want)
+		}
+	}
+}

@@ -40,9 +40,13 @@ var ofBalancers = []string{
 	"balancer-ignores-failover", "balancer-lacks-host", "balancer-no-master-socket",
 	"balancer-no-server", "balancer-out-of-sync", "balancer-password-readable", "balancer-removal-held",
 	"balancer-server-unusable", "balancer-shard-down", "balancer-template-fails", "balancer-unused",
-	"instance-requests-fail", "lbsync-down", "lbsync-no-members", "lbsync-silent",
-	"lbsync-state-unsaved", "many-requests-fail", "requests-fail",
+	"instance-requests-fail", "lbsync-down", "lbsync-no-members", "lbsync-refused",
+	"lbsync-silent", "lbsync-state-unsaved", "many-requests-fail", "requests-fail",
 }
+
+// QuoteValues has the codes of load balancers whose text is the error of a template, or of the check
+// of its file. Such an error can quote the value of an entry.
+var QuoteValues = []string{"balancer-file-rejected", "balancer-template-fails"}
 
 // OutsideStatus has the codes that only other commands report.
 var OutsideStatus = []string{

@@ -48,7 +48,7 @@ func TestDifferentHostNames(t *testing.T) {
 				r.publish()
 				r.setStatus(c.status)
 				var got string
-				for _, f := range r.web.Examine(t.Context(), func(string) bool { return false }) {
+				for _, f := range r.web.Examine(t.Context(), func(string) bool { return false }, true) {
 					got += fmt.Sprintf("%s %s;", f.Level, f.Text)
 				}
 				if got != c.want {

@@ -78,7 +78,7 @@ func TestFailedRequestsAreProblemsOfTheirOwn(t *testing.T) {
 		expect := func(after time.Duration, want ...api.BalancerProblem) {
 			t.Helper()
 			time.Sleep(after)
-			got := w.lb.Examine(t.Context(), func(string) bool { return false })
+			got := w.lb.Examine(t.Context(), func(string) bool { return false }, true)
 			if !slices.EqualFunc(got, want, func(f api.Finding, p api.BalancerProblem) bool {
 				return f.Code == p.Code && f.Subject == p.Services[0] && f.Text == "load balancer on lb: "+p.Text
 			}) {

@@ -96,7 +96,7 @@ func (w *watched) entry() *kv.Entry {
 func (w *watched) findings() string {
 	w.web.cfg.Store.(store).Merge(time.Now(), w.entry())
 	var lines []string
-	for _, f := range w.web.Examine(w.t.Context(), func(string) bool { return w.rule }) {
+	for _, f := range w.web.Examine(w.t.Context(), func(string) bool { return w.rule }, true) {
 		lines = append(lines, fmt.Sprintf("%s %s -> %s", f.Level, f.Text, f.Remedy))
 	}
 	return strings.Join(lines, "\n")
@@ -238,4 +238,30 @@ func TestEntryIsWrittenOnlyWhenItChanges(t *testing.T) {
 		writes("its repair", 1, func(int) { w.set(false) })
 		writes("a fault that flaps", 1, func(second int) { w.set(false, []api.BalancerProblem{rejected}[:second/6%2]...) })
 	})
+}
+
+func TestErrorsThatQuoteValues(t *testing.T) {
+	for code, hidden := range map[string]bool{
+		"balancer-file-rejected": true, "balancer-template-fails": true, "balancer-no-server": false,
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newWatched(t)
+			w.set(false, api.BalancerProblem{Target: "nginx/main", Level: api.LevelFault, Code: code, Text: "line 3: hunter2"})
+			time.Sleep(time.Minute)
+			if got := w.findings(); !strings.Contains(got, "hunter2") {
+				t.Errorf("%s with values: got %q", code, got)
+			}
+
+			noRule := func(string) bool { return false }
+			for reader, got := range map[string]string{
+				"States":     fmt.Sprint(w.web.States(noRule, false)),
+				"Examine":    fmt.Sprint(w.web.Examine(t.Context(), noRule, false)),
+				"ProblemsOf": fmt.Sprint(w.web.ProblemsOf("www", noRule, false)),
+			} {
+				if strings.Contains(got, "hunter2") == hidden || (hidden && !strings.Contains(got, code)) {
+					t.Errorf("%s of %s without values: got %q", reader, code, got)
+				}
+			}
+		})
+	}
 }

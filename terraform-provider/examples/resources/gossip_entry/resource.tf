@@ -20,7 +20,7 @@ resource "gossip_entry" "limits" {
   wait  = { timeout = "1m" }
 }
 
-# A value that is not stored in the state. Each member, and its local users, can still read it.
+# A value that is not stored in the state. Each member can still read it.
 variable "password" {
   type      = string
   ephemeral = true

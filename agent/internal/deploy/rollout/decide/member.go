@@ -348,6 +348,7 @@ func (m *member) applyWatchResult() {
 		// a check, the member does not count as broken, and keeps its traffic.
 		m.Phase = api.PhaseFailed
 		m.Error = h.Error
+		m.PublicError = h.PublicError
 		m.Attempt = m.progress.Attempt
 		m.Broken = !h.Differs
 		m.Retired = false

@@ -8,8 +8,8 @@ import (
 	"github.com/gossip/gossip/agent/api"
 )
 
-// This file keeps apart what not each client may see: the commands and the output of handlers, and
-// the keys of other rollouts.
+// This file keeps apart what not each client may see: the commands and the output of handlers, the
+// pages of checks, and the keys of other rollouts.
 
 // HandlerFailed is the public form of the error of a handler.
 const HandlerFailed = "a handler has not succeeded; to see why, use sudo, or a token with the level write"

@@ -161,7 +161,10 @@ export function entry(key) {
       started = true;
       seen = newest;
       stage = reached;
-      load().catch(error => { problem = error.message; });
+      load().catch(error => {
+        problem = error.message;
+        update();
+      });
       return;
     }
     if (reached !== stage && !following) { // a promotion is no news on a member with the candidate
@@ -179,8 +182,8 @@ export function entry(key) {
     if (notice.textContent !== message) notice.textContent = message;
     const writable = may('write') && text !== null;
     field.readOnly = !writable;
-    field.hidden = Boolean(shown) && text === null;
-    binary.hidden = !field.hidden;
+    binary.hidden = !shown || text !== null;
+    field.hidden = !binary.hidden || !ready && Boolean(problem);
     save.hidden = !writable || !edited() && Boolean(shown);
     discard.hidden = !edited();
     waves.update(writable && edited() ? {key, text: field.value, flags: shown?.flags ?? 0, version: shown?.version ?? 0} : null);

@@ -2,7 +2,7 @@
 
 import {clockTime, countList, el, fill, List, statusLabel} from './dom.js';
 import {compare, countBy, plural, tone} from './model.js';
-import {may, messages, notify, send, state} from './state.js';
+import {may, messages, notify, onlyDiscovers, send, state} from './state.js';
 
 let sent; // the latest event of this page, with a receipt for each member
 
@@ -27,10 +27,11 @@ export function events() {
   const log = new List({
     key: e => `${e.time} ${e.ltime} ${e.name}`, row: received, empty: 'No event has arrived since this agent started.',
   });
+  const unreadable = el('p.empty', {hidden: true}, 'This session may not read events. Sign in with a token.');
   const results = el('section.card', {hidden: true}, result, receipts.node);
   return {title: 'Events', node: el('section', null, el('h1', null, 'Events'),
     el('section.card', null, el('h2', null, 'Send an event to all members'), form), results,
-    el('section.card', null, el('h2', null, 'Received'), log.node)), update() {
+    el('section.card', null, el('h2', null, 'Received'), unreadable, log.node)), update() {
     fields.disabled = !may('operate');
     denied.hidden = !fields.disabled;
     results.hidden = !sent;
@@ -40,6 +41,8 @@ export function events() {
       const rank = r => ['bad', 'warn', 'busy', 'ok', 'off'].indexOf(tone(r.status));
       receipts.update(list.sort((a, b) => rank(a) - rank(b) || compare(a.name, b.name)));
     }
+    unreadable.hidden = !onlyDiscovers();
+    log.node.hidden = onlyDiscovers();
     log.update(state.events);
   }};
 }

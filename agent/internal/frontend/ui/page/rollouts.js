@@ -2,7 +2,7 @@
 
 import {ago, el, fill, link, List} from './dom.js';
 import {plural, seconds, tone, words} from './model.js';
-import {get, notify, state} from './state.js';
+import {get, notify, onlyDiscovers, state} from './state.js';
 import {noStableValue, rolloutControls} from './controls.js';
 import {ended, failures, kind, outcome, progress, reason, rolloutById, rolloutRow, rolloutTitle, starter, subject, transition} from './deploys.js';
 import {filterField, tableHead} from './members.js';
@@ -188,6 +188,7 @@ const maxLines = 2000;
  * @returns {HTMLElement | (HTMLElement | false)[]}
  */
 function difference(text, r) {
+  if (text === null && onlyDiscovers()) return el('p.empty', null, 'The values are not kept, or need a token.');
   if (text === null) return el('p.empty', null, 'This agent does not have the values. Agents keep only the latest ones.');
   const created = !r.stable_version && el('p.hint', null, 'The key did not exist before.');
   if (text === '') return created || el('p.empty', null, 'The candidate equals the stable value.');

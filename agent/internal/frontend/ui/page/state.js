@@ -101,6 +101,12 @@ export function signIn(token) {
 
 export const may = level => level === 'read' || state.level === 'operate' || state.level === level;
 
+/**
+ * Reports whether the session may read neither events nor the values of entries.
+ * @type {() => boolean}
+ */
+export const onlyDiscovers = () => state.info.gossip?.client_level === 'discover';
+
 async function findLevel() {
   for (const level of ['operate', 'write']) {
     try {
