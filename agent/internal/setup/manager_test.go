@@ -159,7 +159,7 @@ func (*fakeInstaller) firewallHint() string                                     
 func (*fakeInstaller) resolverHint(string, netip.AddrPort) string                   { return "" }
 func (*fakeInstaller) manual() string                                               { return "the manual" }
 
-func TestInstalledServiceOnlyLetsUsersRead(t *testing.T) {
+func TestInstalledServiceOnlyLetsUsersDiscover(t *testing.T) {
 	t.Parallel()
 	for _, earlierRun := range []bool{false, true} {
 		f, opts := newFakeInstaller(t)
@@ -175,6 +175,9 @@ func TestInstalledServiceOnlyLetsUsersRead(t *testing.T) {
 		err = withAgent(t.Context(), client.Config{Addr: result.Agent.Addr}, func(ctx context.Context, cl *client.Client) error {
 			_, err := cl.Members(ctx)
 			check(t, err)
+			if _, _, err := cl.KVGet(ctx, "app/password"); !errors.Is(err, client.ErrAuth) {
+				t.Errorf("earlier run %t: reading a value without a token returns %v", earlierRun, err)
+			}
 			return cl.Leave(ctx)
 		})
 		if !errors.Is(err, client.ErrAuth) {

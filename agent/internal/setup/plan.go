@@ -425,8 +425,8 @@ func notesForUser(h host, d decision, opts Options) (notes []string) {
 		if h.installer != nil {
 			users = "Local users other than administrators"
 		}
-		notes = append(notes, users+" can now only read. "+
-			"To let them register services again, set default_level = \"write\".")
+		notes = append(notes, users+" can now only read members, services and the names of keys. "+
+			"To let them read values again, set default_level = \"read\"; to register services, too, set \"write\".")
 	}
 
 	ambiguousAddress := !h.advertise.IsValid() && len(h.candidates) > 1

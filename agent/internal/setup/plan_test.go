@@ -76,7 +76,7 @@ func TestPlan(t *testing.T) {
 		seed         string
 	}{
 		{name: "join", inv: prod("10.0.0.11"), sources: addrs("10.0.0.12"), files: join,
-			has: "admin_group = \"gossip\"\ndefault_level = \"read\"", lacks: "advertise"},
+			has: "admin_group = \"gossip\"\ndefault_level = \"discover\"\ndns_cookies = \"off\"", lacks: "advertise"},
 		{name: "found", inv: prod(), opts: Options{Found: true}, files: "mark " + join, seed: "10.0.0.12:7946", lacks: "advertise"},
 		{name: "found with other seeds", inv: prod(), opts: Options{Found: true, Seeds: []string{"b"}}, files: "mark " + join, seed: "b 10.0.0.12:7946"},
 		{name: "and again", change: func(h *host) { joined(h); h.stored.Seeds = []string{"b", "self"} }, inv: prod(), opts: Options{Seeds: []string{"b"}}, seed: "b self"},
@@ -106,7 +106,7 @@ func TestPlan(t *testing.T) {
 			h.founderMark, h.stored, h.keyring, h.keys = "s1", new(prod("10.0.0.12:7946")), keyringMatches, [][]byte{key(1)}
 		}},
 		{name: "the mark of another cluster goes", change: func(h *host) { h.founderMark = "s2" }, inv: prod("10.0.0.11"), files: "-mark " + join},
-		{name: "a member without an invitation", inv: prod("10.0.0.11"), files: "invitation settings", has: "can now only read", change: func(h *host) {
+		{name: "a member without an invitation", inv: prod("10.0.0.11"), files: "invitation settings", has: "can now only read", lacks: "dns_cookies", change: func(h *host) {
 			h.cfg.Cluster, h.agentHasRun, h.keyring, h.keys = "prod", true, keyringMatches, [][]byte{key(1)}
 		}},
 
@@ -125,6 +125,8 @@ func TestPlan(t *testing.T) {
 		{name: "retry_join", change: func(h *host) { h.cfg.RetryJoin = []string{"a"} }, inv: stage, files: join, has: "replaces the seeds"},
 		{name: "admin_group", change: func(h *host) { h.origins["admin_group"] = "'a' line 3" }, inv: stage, files: join, has: "default_level", lacks: "admin_group"},
 		{name: "rpc_auth", change: func(h *host) { h.cfg.RPCAuth = "x" }, inv: stage, files: join, lacks: "default_level"},
+		{name: "dns_cookies", change: func(h *host) { h.origins["dns_cookies"] = "'a' line 3" }, inv: stage, files: join, lacks: "dns_cookies"},
+		{name: "dns_cookie_file", change: func(h *host) { h.origins["dns_cookie_file"] = "'a' line 3" }, inv: stage, files: join, lacks: "dns_cookies"},
 		{name: "macOS", change: func(h *host) { h.operators = "" }, inv: stage, files: join, has: "All users", lacks: "default_level ="},
 		{name: "an option replaces its line", inv: prod("10.0.0.11"), opts: Options{Node: "b"}, files: "settings", has: `node_name = "b"`, lacks: `"a"`, change: func(h *host) {
 			joined(h)

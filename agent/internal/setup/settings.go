@@ -4,6 +4,8 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+
+	"github.com/gossip/gossip/agent/internal/access"
 )
 
 const settingsHead = "# Written by 'gossip init' or 'gossip join'. The other files in this directory override these settings.\n"
@@ -71,7 +73,13 @@ func (h host) settingsText(changed []setting) string {
 			if h.operators != "" {
 				putDefault("admin_group", strconv.Quote(h.operators))
 			}
-			putDefault("default_level", `"read"`)
+			putDefault("default_level", strconv.Quote(access.Discover))
+		}
+
+		// dnsmasq passes the agent's cookie on, and c-ares then drops its replies for other names. But
+		// a running c-ares that has got a cookie from this agent would drop the agent's replies, too.
+		if !h.agentHasRun && h.origins["dns_cookie_file"] == "" {
+			putDefault("dns_cookies", `"off"`)
 		}
 	}
 

@@ -74,6 +74,7 @@ func (h *host) start(b *build) {
 		h.stop()
 	}
 	h.build = b
+	h.prepareRollback(b)
 	args := []string{"agent", "-config-file", h.configure()}
 	if h.configDir != "" {
 		args = append(args, "-config-dir", h.configDir)

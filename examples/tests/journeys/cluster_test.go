@@ -56,7 +56,7 @@ func (c *cluster) underLoad(change func()) {
 		c.Errorf("under load: %s", errors)
 	}
 	rounds := c.run(edge, "cat rounds")
-	c.await(web2, "gossip kv get load", rounds)
+	c.await(web2, "sudo gossip kv get load", rounds)
 	c.Logf("%s rounds of load", rounds)
 	if log := c.run(edge, "sudo journalctl -u gossip"); !strings.Contains(log, "EventMemberJoin") ||
 		strings.Contains(log, "EventMemberFailed") || strings.Contains(log, "EventMemberLeave") {
@@ -140,6 +140,7 @@ func (c *cluster) permissions() {
 	c.await(web1, "sudo -u nobody gossip members", web2)
 	c.await(web1, "! sudo -u nobody gossip event deploy", "admin_group")
 	c.await(web1, "! sudo -u nobody gossip kv put color red", "admin_group")
+	c.await(web1, "! sudo -u nobody gossip kv get color", "admin_group")
 	c.run(web1, "echo 'no_such_setting = 1' | sudo tee /etc/gossip/agent.d/handlers.hcl; ! sudo systemctl reload gossip")
 	c.run(web1, `sudo install -d -o gossip /srv/app
 		echo 'gossip ALL=NOPASSWD: /usr/bin/id' | sudo tee /etc/sudoers.d/gossip
@@ -189,11 +190,11 @@ func (c *cluster) backup() {
 	c.run(web1, "gossip kv put color blue")
 	c.follow(recipes, "gossip backup", web1)
 	c.run(web1, "gossip backup - >/dev/null; gossip kv rm color; gossip kv history color")
-	c.await(edge, "! gossip kv get color", "")
+	c.await(edge, "! sudo gossip kv get color", "")
 	c.run(web1, "sudo gossip restore -yes gossip.backup")
-	c.await(edge, "gossip kv get color", "blue")
+	c.await(edge, "sudo gossip kv get color", "blue")
 	c.run(web1, "gossip kv put color red; gossip kv rollback color")
-	c.await(web1, "gossip kv get color", "blue")
+	c.await(web1, "sudo gossip kv get color", "blue")
 }
 
 // troubleshooting causes the problems of the page.
@@ -237,7 +238,7 @@ func (c *cluster) replace() {
 	c.addWeb(web1)
 	c.healthy()
 	c.run(web1, "sudo gossip reachability")
-	c.await(web1, "gossip kv get color", "blue")
+	c.await(web1, "sudo gossip kv get color", "blue")
 }
 
 // stores starts a host with the store of another cluster, and ends the conflict in both ways.
@@ -250,13 +251,13 @@ func (c *cluster) stores() {
 		c.run(web1, `sudo systemctl stop gossip
 			sudo install -m 600 -o gossip -g gossip other/x/kv.db /var/lib/gossip/web-1/kv.db; sudo systemctl start gossip`)
 		c.await(web1, "! gossip doctor", "conflict of two stores")
-		c.await(web2, "! gossip kv get foreign", "")
+		c.await(web2, "! sudo gossip kv get foreign", "")
 		c.await(web1, remedy, "")
-		c.await(web1, "gossip kv get color", "blue")
+		c.await(web1, "sudo gossip kv get color", "blue")
 	}
-	c.await(web2, "gossip kv get foreign", "1")
+	c.await(web2, "sudo gossip kv get foreign", "1")
 	c.run(web2, "sudo gossip cluster found; sudo gossip cluster found -force") // changes nothing in a cluster that exists
-	c.await(web2, "gossip kv get color", "blue")
+	c.await(web2, "sudo gossip kv get color", "blue")
 	c.healthy()
 }
 
@@ -290,7 +291,7 @@ func (c *cluster) restore() {
 	c.follow("reference/install", "purge", web1)
 	c.follow("reference/install", "apt install ./", web1)
 	c.await(web1, "echo y | sudo gossip restore gossip.backup -dns", "sudo gossip join -dns - <<< gossip1-")
-	c.await(web1, "gossip kv get color", "blue")
+	c.await(web1, "sudo gossip kv get color", "blue")
 	c.await(web1, "getent hosts web-1.node.gossip", "10.0.0.11")
 	c.run(web1, "sudo gossip restore -found gossip.backup; sudo gossip reload")
 }

@@ -47,7 +47,7 @@ func (c *cluster) moveFromConsul() {
 	c.startCalls("service.gossip")
 
 	c.enter(fromConsul, "kv import", web1)
-	c.await(web2, "CONSUL_HTTP_ADDR=127.0.0.1:18500 consul kv get app/color", "blue")
+	c.await(web2, `sudo env CONSUL_HTTP_ADDR=127.0.0.1:18500 "$(command -v consul)" kv get app/color`, "blue")
 
 	c.switchAndGoBack()
 	c.enter(fromConsul, "resolvectl domain", web1, web2)

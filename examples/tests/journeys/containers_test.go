@@ -210,12 +210,13 @@ func (c *cluster) startAgentContainers(image string) {
 	c.await(edge, "docker inspect -f '{{.State.Health.Status}}.' gossip | grep -x healthy.", "")
 }
 
-// accessInContainers checks that other users than that of the image need a token for changes.
+// accessInContainers checks that other users than that of the image need a token for values and changes.
 func (c *cluster) accessInContainers() {
 	c.await(web1, "docker exec gossip gossip kv put color blue", "")
 	c.await(web2, "docker exec gossip gossip kv get color", "blue")
 	c.await(edge, "! docker exec -u 1000 gossip gossip invite", "admin_group")
-	c.await(edge, "docker exec -u 1000 gossip gossip kv get color", "blue")
+	c.await(edge, "docker exec -u 1000 gossip gossip kv ls", "color")
+	c.await(edge, "! docker exec -u 1000 gossip gossip kv get color", "admin_group")
 	token := c.run(web1, "docker exec gossip gossip token new ci -level write 2>/dev/null")
 	c.await(edge, "docker exec -u 1000 -e GOSSIP_RPC_AUTH="+token+" gossip gossip kv put color red", "")
 }

@@ -15,7 +15,7 @@ import (
 
 // refusedFolders gives each command 256 MiB, and far less time than it needs to read the largest file.
 func (f *files) refusedFolders() {
-	defer f.unchanged("gossip kv export deploy/; gossip deploy web", edge)()
+	defer f.unchanged("sudo gossip kv export deploy/; gossip deploy web", edge)()
 	for edit, cause := range map[string]string{
 		"truncate -s 1T dump":               "at most 1 MiB",
 		"head -c 100K /dev/urandom >photo":  "the limit is 64 KiB",

@@ -121,7 +121,7 @@ func (c *cluster) blockedParts() {
 
 	c.run(edge, "sudo gossip kv put -wait color blue")
 	c.follow("reference/agent/crashes", "gossip-crashed", edge)
-	c.await(edge, "gossip kv get color", "blue")
+	c.await(edge, "sudo gossip kv get color", "blue")
 }
 
 // blockDisk holds each system call with which the agent of a host saves. release fails the test if there was none.
@@ -159,7 +159,7 @@ func (c *cluster) frozenOrOnlySlow() {
 	releaseWeb2, releaseWeb3 := c.blockDisk(web2), c.blockDisk(web3)
 	c.run(web2, `for change in 'kv put disk slow' 'tags -set disk=slow' 'service register -name slow -port 1' 'event slow'; do
 		gossip $change >/dev/null 2>&1 & done`)
-	c.await(web3, "gossip kv get disk", "slow")
+	c.await(web3, "sudo gossip kv get disk", "slow")
 	c.run(web3, "gossip leave >/dev/null 2>&1 &")
 	// edge is starved: it misses a tick, runs for a moment, and then waits for longer than a frozen agent may.
 	c.run(edge, signalAgent+"STOP; sleep 11; "+signalAgent+"CONT")

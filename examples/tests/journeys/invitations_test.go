@@ -42,7 +42,7 @@ func (c *cluster) images() {
 
 	c.clone("image.tar")
 	c.await(edge, "! systemctl is-active gossip", "inactive")
-	c.run(edge, "sudo gossip init stage; ! gossip kv get color")
+	c.run(edge, "sudo gossip init stage; ! sudo gossip kv get color")
 	c.await(edge, "gossip info", "datacenter = dc1")
 	if members := c.run(web1, "gossip members"); strings.Contains(members, edge) {
 		c.Errorf("the clone for staging has joined production:\n%s", members)
@@ -53,7 +53,7 @@ func (c *cluster) images() {
 	c.await(edge, "curl http://127.0.0.1:8500/readyz", "founding")
 	for host, options := range map[string]string{web2: "-no-wait", edge: ""} {
 		c.run(web1, "gossip invite | ssh "+host+" sudo gossip join "+options+" -")
-		c.await(host, "gossip kv get color", "blue")
+		c.await(host, "sudo gossip kv get color", "blue")
 		c.await(host, "gossip info", "datacenter = eu")
 	}
 }

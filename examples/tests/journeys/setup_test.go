@@ -104,7 +104,7 @@ func (c *cluster) rebuild() {
 	c.refuses(web1, "sudo gossip join -seed 10.0.0.12 "+c.secret, "The key has been replaced")
 	c.run(web1, "sudo nft add table inet cut; sudo nft add chain inet cut in '{ type filter hook input priority 0; }'; sudo nft add rule inet cut in tcp dport 7946 drop; sudo nft add rule inet cut in udp dport 7946 drop")
 	c.await(edge, "gossip invite -seed 10.0.0.11 | { ! ssh web-1 sudo gossip join -timeout 1s -; }", "This host is the only seed")
-	c.await(web1, "! gossip kv get color", "has not joined")
+	c.await(web1, "! sudo gossip kv get color", "has not joined")
 	c.run(web1, "sudo nft delete table inet cut")
 	c.run(edge, c.adapt(recipes, "gossip invite |", "web-3", web1, " -dns", ""))
 }
@@ -113,13 +113,13 @@ func (c *cluster) rebuild() {
 func (c *cluster) move() {
 	c.run(web2, "gossip invite >invitation; sudo gossip init -move stage")
 	c.await(edge, "gossip members -status left", web2)
-	c.await(web2, "! gossip kv get color", "no key")
+	c.await(web2, "! sudo gossip kv get color", "no key")
 	c.await(web2, "sudo grep -r color /var/lib/gossip/web-2 --include '*.json'; gossip kv put staged 1", "color")
 	c.follow("reference/agent/change-hosts", "-move", web2)
-	c.await(web2, "gossip kv get color", "blue")
-	c.await(web2, "! gossip kv get staged", "no key")
+	c.await(web2, "sudo gossip kv get color", "blue")
+	c.await(web2, "! sudo gossip kv get staged", "no key")
 	c.run(web2, "sudo sh -c 'gossip kv import $(grep -l staged /var/lib/gossip/web-2/entries-other-cluster-*)'")
-	c.await(edge, "gossip kv get staged", "1")
+	c.await(edge, "sudo gossip kv get staged", "1")
 	c.healthy()
 	c.follow("reference/agent/systemd", "-no-start", web2)
 }

@@ -53,6 +53,6 @@ func (t *tour) sendFile() {
 		t.await(host, "cat /etc/nginx/conf.d/shared.conf", "X-Cluster")
 	}
 	t.run(edge, "sudo gossip kv rollback nginx/shared.conf")
-	t.await(web1, "gossip kv get nginx/shared.conf", "X-Cluster")
+	t.await(web1, "sudo gossip kv get nginx/shared.conf", "X-Cluster")
 	t.noneFailed(load.stop())
 }

@@ -57,9 +57,11 @@ func (c *cluster) emulatedPackage(architecture, emulator string) platform {
 		c.run(c.shell(host, "sudo dpkg-divert --no-rename --divert /opt/gossip /usr/bin/gossip"))
 		c.write(host, "/usr/bin/gossip", "#!/bin/sh\nexec "+qemu+` /opt/gossip "$@"`)
 		c.run(c.shell(host, "sudo dpkg --add-architecture "+architecture+"; sudo dpkg -i gossip_*_"+architecture+".deb"))
-		a := c.joinUnderSystemd(name, host, invitation)
 
 		// QEMU lacks NETLINK_SOCK_DIAG, by which the agent recognises root. So a write needs a token.
+		// Reads must work without one, because an agent that starts isolated accepts no cluster token.
+		c.write(host, "/etc/gossip/agent.d/access.hcl", `default_level = "read"`)
+		a := c.joinUnderSystemd(name, host, invitation)
 		a.token = c.run(c.shell(edge, "sudo gossip token new -level write "+name))
 		return a
 	}
@@ -130,7 +132,7 @@ func (c *cluster) container(name, host, invitation string) agent {
 	scripts := map[string]string{
 		"start": `docker run -d --name=gossip --network=host --env-file=invitation.env --log-driver=journald --log-opt=tag=gossip \
 			-v gossip:/var/lib/gossip -v /etc/gossip:/etc/gossip:ro -v /bin/busybox:/bin/sh:ro gossip:` + c.version + ` \
-			agent -config-dir=/etc/gossip -cluster-tokens -admin-group=65532 -default-level=read -node=` + name,
+			agent -config-dir=/etc/gossip -cluster-tokens -admin-group=65532 -default-level=discover -node=` + name,
 		"stop": "docker stop gossip; docker rm -v gossip",
 	}
 	a := agent{

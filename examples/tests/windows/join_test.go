@@ -95,7 +95,7 @@ func TestJoinAsService(t *testing.T) {
 	// The last member is lost, and this host founds the cluster again.
 	check(t, linux.Process.Kill())
 	s.run("wine gossip.exe restore -service -yes -bind 127.0.0.1 prod.backup", "runs on this host")
-	s.run("./gossip kv get color", "green")
+	s.run("wine gossip.exe kv get color", "green")
 
 	// Wine derives modes from rights. That shows them only for new folders, because its
 	// SetNamedSecurityInfo ignores PROTECTED_DACL_SECURITY_INFORMATION.
@@ -156,8 +156,9 @@ func (s adminShell) checkUserOnlyReads() {
 		s.run(curl+request, " 403")
 	}
 
-	s.run(curl+"kv/color?raw", "blue 200")
-	s.run("./gossip kv get color", "blue")
+	s.run(curl+"kv/color?raw", " 403")
+	s.run("! ./gossip kv get color", "-token-file")
+	s.run("./gossip kv ls", "color")
 	s.run("./gossip members -status alive", "linux")
 
 	s.run("./gossip token new $LINUX -level operate ci >ci.token", "")
@@ -184,7 +185,7 @@ func (s adminShell) upgradeAndReboot() {
 	s.run("echo newer >>gossip.exe; wine gossip.exe join -service @prod.txt", "differs from this program")
 	s.follow("net stop", "started successfully")
 	s.run(`cmp gossip.exe "$FOLDER/gossip.exe"`, "")
-	s.await(`test "$(`+readToken+`)" != `+token+"; ./gossip kv get color", "green")
+	s.await(`test "$(`+readToken+`)" != `+token+"; wine gossip.exe kv get color", "green")
 
 	s.machine.Reboot()
 	s.await("wine gossip.exe kv put size medium", "")

@@ -20,11 +20,12 @@ import (
 
 // Help describes what init and join have in common.
 const Help = `The command writes the settings, the invitation and the keyring, starts the systemd service, and
-returns when the agent is ready. Local users outside the group gossip can then only read. Running it
-again changes nothing. Without systemd or root, add -no-start, and run 'gossip agent -config-dir DIR'.
+returns when the agent is ready. Local users outside the group gossip can then only read members,
+services, releases and the names of keys. Running it again changes nothing. Without systemd or root,
+add -no-start, and run 'gossip agent -config-dir DIR'.
 
 On Windows and macOS, add -service, as an administrator. The command then also installs this program
-and its service. Other local users can only read.`
+and its service. Other local users have the same limits.`
 
 // Flags defines the options of a command that sets up this host.
 func Flags(c *cli.Env, fs *flag.FlagSet) *setup.Options {
