@@ -94,7 +94,7 @@ func (a *Agent) Query(ctx context.Context, req api.QueryRequest) (<-chan api.Que
 }
 
 // KVWrite changes entries and sends the changes to the other members. It waits until they are saved
-// on this host.
+// on this host, and until another member has them; see api.KVWriteResponse.Err.
 func (a *Agent) KVWrite(ctx context.Context, req api.KVWriteRequest) (api.KVWriteResponse, error) {
 	return a.session().KVWrite(ctx, req)
 }

@@ -40,8 +40,8 @@ func (e *RemoteError) Is(target error) bool {
 		return e.Message == string(api.ErrAuthRequired) || e.Message == string(api.ErrInvalidToken)
 	case ErrUnsupported:
 		return e.Message == string(api.ErrUnsupportedCommand)
-	case api.ErrProtected:
-		return strings.HasPrefix(e.Message, string(api.ErrProtected))
+	case api.ErrProtected, api.ErrUncopied:
+		return strings.HasPrefix(e.Message, target.Error())
 	}
 	text, ok := target.(api.ProtocolError)
 	return ok && e.Message == string(text)

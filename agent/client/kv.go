@@ -12,6 +12,7 @@ import (
 )
 
 // KVWrite changes entries of the key-value store, all or none. The agent sends them to all others.
+// A write that no other member has confirmed is no error of the call: check the response's Err.
 func (c *Client) KVWrite(ctx context.Context, writes ...api.KVWrite) (api.KVWriteResponse, error) {
 	return c.KVChange(ctx, api.KVWriteRequest{Writes: writes})
 }

@@ -56,7 +56,7 @@ func TestClosedPort(t *testing.T) {
 	}
 	await(3, "status", 0, "the TCP port of n3 is closed")
 
-	await(3, "kv put large "+strings.Repeat("x", 4096), 0, "")
+	await(3, "kv put large "+strings.Repeat("x", 4096), 1, "saved only here")
 	if r := await(1, "status", 1, "the TCP port of n3 is closed"); strings.Contains(r.stdout, "kv_limit") {
 		t.Errorf("the status blames the limit:\n%s", r.stdout)
 	}

@@ -69,6 +69,7 @@ func TestOneFunctionAsksMembers(t *testing.T) {
 	exceptions := map[string]string{
 		"/internal/deploy/rollout.dispatch": "one goroutine for each rollout",
 		"/internal/cluster/doctor.many":     "several packets to one member",
+		"/internal/entries.awaitCopy":       "all writes share at most maxAskedMembers goroutines",
 		"/internal/cluster/crash.Run":       "one goroutine for each refused connection",
 	}
 	fset := token.NewFileSet()

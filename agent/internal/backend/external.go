@@ -38,19 +38,27 @@ func (s Session) ExternalDeregister(ctx context.Context, req api.ExternalDeregis
 }
 
 // ChangeExternal changes an external node. The caller must be allowed to change each service that this
-// affects. When it returns, the change is saved and in the view of this agent.
+// affects. When it returns, the change is saved, in the view of this agent, and on another member.
 func (s Session) ChangeExternal(ctx context.Context, req external.Request) error {
 	if err := s.allowSome(access.Change, access.ExternalServices, ""); err != nil {
 		return err
 	}
+	node, err := s.applyExternal(ctx, req)
+	if err != nil {
+		return err
+	}
+	return s.b.awaitCopy(ctx, external.Prefix+node+"/")
+}
 
+// applyExternal makes a change on this agent, and returns the name of its node.
+func (s Session) applyExternal(ctx context.Context, req external.Request) (node string, _ error) {
 	s.b.externals.Lock() // the plan must be for the present entries
 	defer s.b.externals.Unlock()
 
 	// An invalid request is reported only after the check of the caller.
 	change, errInvalid := req.Plan(s.b.cfg.Entries)
 	if err := s.allowFound(access.Change, access.Services, change.Services...); err != nil {
-		return err
+		return "", err
 	}
 
 	err := cmp.Or(s.b.checkExternalName(change), errInvalid)
@@ -66,7 +74,7 @@ func (s Session) ChangeExternal(ctx context.Context, req external.Request) error
 		operation = "external-register"
 	}
 	names := append([]string{change.Node}, change.Services...)
-	return s.logChange(operation, err, names...)
+	return change.Node, s.logChange(operation, err, names...)
 }
 
 // checkExternalName refuses a change of a member. An external node that a member hides can be removed.

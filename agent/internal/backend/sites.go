@@ -259,7 +259,8 @@ func (s Session) allowRule(name string) error {
 	return s.allow(access.Change, access.Failover, strings.ToLower(name))
 }
 
-// FailoverSet adds or replaces a rule. When it returns, the rule is saved and applies on this agent.
+// FailoverSet adds or replaces a rule. When it returns, the rule is saved, applies on this agent,
+// and is on another member.
 func (s Session) FailoverSet(ctx context.Context, rule api.FailoverRule) (resp api.FailoverSetResponse, err error) {
 	if err := s.allowRule(rule.Service); err != nil {
 		return resp, err
@@ -281,7 +282,10 @@ func (s Session) FailoverSet(ctx context.Context, rule api.FailoverRule) (resp a
 			resp.Check = &check
 		}
 	}
-	return resp, s.logChange("failover-set", err, resp.Rule.Service)
+	if err := s.logChange("failover-set", err, resp.Rule.Service); err != nil {
+		return resp, err
+	}
+	return resp, s.b.awaitCopy(ctx, failover.Key(rule.Service))
 }
 
 // FailoverDelete deletes a rule.
@@ -298,7 +302,10 @@ func (s Session) FailoverDelete(ctx context.Context, req api.FailoverDeleteReque
 	} else {
 		err = s.b.writeInternal(ctx, api.KVWrite{Key: key, Delete: true})
 	}
-	return api.Done{}, s.logChange("failover-delete", err, req.Service)
+	if err := s.logChange("failover-delete", err, req.Service); err != nil {
+		return api.Done{}, err
+	}
+	return api.Done{}, s.b.awaitCopy(ctx, key)
 }
 
 // collectSites adds the metrics of other sites and of failover rules, if there are any.

@@ -13,6 +13,14 @@ import (
 
 // KVWrite changes entries, all or none.
 func (s Session) KVWrite(ctx context.Context, req api.KVWriteRequest) (api.KVWriteResponse, error) {
+	if len(req.Confirm) > 0 {
+		if err := s.allow(access.Change, access.Entries, req.Confirm...); err != nil {
+			return api.KVWriteResponse{}, err
+		}
+		if len(req.Writes) == 0 {
+			return s.b.cfg.Entries.Write(ctx, req)
+		}
+	}
 	if len(req.Writes) == 0 {
 		return api.KVWriteResponse{Entries: []api.Entry{}}, s.allowSome(access.Change, access.Entries, "")
 	}
@@ -147,17 +155,26 @@ func RolledOutWarning(keys []string) string {
 }
 
 // writeInternal saves entries that have a meaning for the agent. It returns when they have taken effect.
+// Call awaitCopy afterwards.
 func (b *Backend) writeInternal(ctx context.Context, writes ...api.KVWrite) error {
 	cfg := b.cfg
 	if err := cfg.Entries.Ready(); err != nil {
 		return UnavailableError{err}
 	}
-	resp, err := cfg.Entries.Write(ctx, api.KVWriteRequest{Writes: writes})
+	resp, err := cfg.Entries.Write(ctx, api.KVWriteRequest{Writes: writes, NoWait: true})
 	b.awaitOwners(writes)
 	if err == nil && resp.Unsaved != "" {
 		err = fmt.Errorf("%w: %s", atomicfile.ErrNotSaved, resp.Unsaved)
 	}
 	if err != nil {
+		return UnavailableError{err}
+	}
+	return nil
+}
+
+// awaitCopy waits until another member has the entries below a prefix.
+func (b *Backend) awaitCopy(ctx context.Context, prefix string) error {
+	if err := b.cfg.Entries.AwaitCopy(ctx, prefix); err != nil {
 		return UnavailableError{err}
 	}
 	return nil

@@ -150,6 +150,7 @@ func (c *Cluster) newGossip() error {
 		Dialed:        dialed,
 		PeerMessage:   c.peers.Receive,
 		Entry:         func(raw []byte) { c.entryMessage(raw) },
+		EntryAgain:    func(raw []byte) { c.entryAgain(raw) },
 		DirectEntry:   func(raw []byte) bool { return c.directEntry != nil && c.directEntry(raw) },
 		Recognize:     recognize,
 		BeforeJoin:    c.beforeJoin,

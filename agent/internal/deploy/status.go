@@ -88,6 +88,7 @@ func (s Session) DeployRetire(ctx context.Context, req api.DeployRetireRequest) 
 		_, err = s.KVWrite(ctx, api.KVWriteRequest{
 			Writes: []api.KVWrite{{Key: key, Delete: true}},
 			Warned: []string{key},
+			NoWait: true, // like the other steps of deploys
 		})
 	}
 	return api.Done{}, s.permit.LogChange("deploy-retire", err, req.Service)

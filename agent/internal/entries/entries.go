@@ -122,6 +122,7 @@ func Open(ctx context.Context, cfg Config) (_ *Store, saved []byte, err error) {
 		admission: s.admission,
 		followers: &s.followers,
 		inbox:     inbox{wake: make(chan struct{}, 1)},
+		copies:    copies{waits: map[*copyWaiter]struct{}{}, asked: map[string]time.Time{}},
 		fetching:  map[string]kv.Version{},
 	}
 

@@ -26,11 +26,13 @@ const (
 )
 
 // Write applies the writes of a client, all or none, and sends the changes to the other members. It
-// waits until they are saved on this host. If only the save fails, resp.Unsaved has the reason.
+// waits until they are saved on this host, and until another member has them. If only one of these
+// waits fails, resp.Unsaved or resp.Uncopied has the reason.
 func (s *Store) Write(ctx context.Context, req api.KVWriteRequest) (resp api.KVWriteResponse, err error) {
 	if err := s.admission.awaitUsable(ctx); err != nil {
 		return resp, err
 	}
+	errFetch := s.replicator.fetchBeforeDeleting(ctx, req.Writes)
 	writes, err := s.toWrites(req)
 	if err != nil {
 		return resp, err
@@ -40,6 +42,11 @@ func (s *Store) Write(ctx context.Context, req api.KVWriteRequest) (resp api.KVW
 	if err != nil {
 		return resp, err
 	}
+	if errFetch != nil && len(entries) == 0 {
+		return resp, errFetch
+	}
+	waiter := s.replicator.copies.add(s.toCopy(req))
+	defer s.replicator.copies.remove(waiter)
 	s.replicator.Spread(entries...)
 	resp = s.results(writes, entries)
 
@@ -51,7 +58,58 @@ func (s *Store) Write(ctx context.Context, req api.KVWriteRequest) (resp api.KVW
 	if err := s.awaitDisk(ctx); err != nil {
 		resp.Unsaved = err.Error()
 	}
+	if err := s.replicator.awaitCopy(ctx, waiter); err != nil {
+		resp.Uncopied = err.Error()
+	}
 	return resp, nil
+}
+
+// toCopy returns the entries that another member must have before a request succeeds. They include
+// those that the request has not changed: it may repeat one whose entries are still only here.
+func (s *Store) toCopy(req api.KVWriteRequest) (entries []*kv.Entry) {
+	add := func(key string) {
+		if e := s.kv.Get(key); e != nil {
+			entries = append(entries, e)
+		}
+	}
+	for _, key := range req.Confirm {
+		add(key)
+		add(kv.ProtectPrefix + key)
+	}
+	if req.NoWait {
+		return entries
+	}
+
+	for _, w := range req.Writes {
+		if w.Prefix {
+			entries = append(entries, s.below(w.Key)...)
+		} else {
+			add(w.Key)
+		}
+	}
+	return entries
+}
+
+// below returns the entries and tombstones that the deletion of a prefix concerns.
+func (s *Store) below(prefix string) (entries []*kv.Entry) {
+	s.kv.Each(prefix, "", func(e *kv.Entry) bool {
+		if !kv.Reserved(e.Key) && !kv.Hidden(prefix, e.Key) {
+			entries = append(entries, e)
+		}
+		return true
+	})
+	return entries
+}
+
+// AwaitCopy waits, as Write does, until another member has the entries below a prefix. Its error
+// wraps api.ErrUncopied.
+func (s *Store) AwaitCopy(ctx context.Context, prefix string) error {
+	waiter := s.replicator.copies.add(s.below(prefix))
+	defer s.replicator.copies.remove(waiter)
+	if err := s.replicator.awaitCopy(ctx, waiter); err != nil {
+		return fmt.Errorf("%w: %w", api.ErrUncopied, err)
+	}
+	return nil
 }
 
 // toWrites checks the writes of a request, and converts them for the store. The deletion of a

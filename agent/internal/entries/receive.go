@@ -54,6 +54,7 @@ func (rep *Replicator) Receive(raw []byte) {
 		countMetric("damaged", 1)
 		return
 	}
+	rep.noteReturned(r.Entry) // each member announces a large value in a message of its own
 
 	if r.mayWaitForRound() {
 		if kept := rep.collector.receive(r.Entry); kept {

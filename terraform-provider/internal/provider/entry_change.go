@@ -117,8 +117,9 @@ type entryChange struct {
 	diags          *diag.Diagnostics
 	timeout        time.Duration // of a request
 	rolloutTimeout time.Duration
-	secret         bool // the new or the earlier value is write-only
-	unprotected    bool // this change has removed the protection
+	secret         bool  // the new or the earlier value is write-only
+	unprotected    bool  // this change has removed the protection
+	uncopied       error // why the written value may be only on the agent's host
 }
 
 // run changes the value and the protection, and sets the version of the plan. It reports whether the
@@ -201,7 +202,7 @@ func (c *entryChange) writeValue(ctx context.Context, seen *entryObservation) ui
 	if onlyAbortedRollout {
 		return c.writeAfterAbort(ctx)
 	}
-	return c.put(ctx, c.write, c.timeout, c.diags)
+	return c.put(ctx)
 }
 
 // writeAfterAbort is writeValue for an update that has aborted a rollout, and has no new value. The
@@ -211,7 +212,7 @@ func (c *entryChange) writeAfterAbort(ctx context.Context) uint64 {
 	// If a second resource with this key is being destroyed, the write keeps it from deleting the
 	// entry.
 	if loadSharing(ctx, c.private, c.diags) == session.Renew {
-		return c.put(ctx, c.write, c.timeout, c.diags)
+		return c.put(ctx)
 	}
 
 	reading, cancel := operation(ctx, c.timeout)
@@ -225,7 +226,7 @@ func (c *entryChange) writeAfterAbort(ctx context.Context) uint64 {
 	if unchanged {
 		return entry.Version
 	}
-	return c.put(ctx, c.write, c.timeout, c.diags)
+	return c.put(ctx)
 }
 
 // prepareProtection removes the protection, or checks that the agent can set it after the write.

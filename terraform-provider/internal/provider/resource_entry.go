@@ -161,10 +161,12 @@ func (r *entryResource) ModifyPlan(ctx context.Context, req resource.ModifyPlanR
 	}
 
 	// An unknown version causes an update. Apart from a new value, that is needed to take the entry
-	// over from a resource that is destroyed, and to end an unfinished rollout.
+	// over from a resource that is destroyed, to end an unfinished rollout, and to repeat a write
+	// that no other member has confirmed.
 	renew := loadSharing(ctx, req.Private, &resp.Diagnostics) == session.Renew
+	uncopied := loadUncopied(ctx, req.Private, &resp.Diagnostics)
 	plan.Version = state.Version
-	if renew || seen.Rollout != "" || !plan.sameValue(&state) {
+	if renew || uncopied || seen.Rollout != "" || !plan.sameValue(&state) {
 		plan.Version = types.Int64Unknown()
 	}
 
@@ -256,7 +258,11 @@ func (r *entryResource) apply(
 		return // the state keeps the earlier value
 	}
 
-	if known(plan.Wait) {
+	saveUncopied(ctx, private, change.uncopied != nil, diags)
+	if change.uncopied != nil { // the state gets the version, or the next apply would report a conflict
+		diags.AddError(uncopiedSummary, sentence(printable(change.uncopied.Error()))+"\n\nApply again when the "+
+			"agent reaches other members.")
+	} else if known(plan.Wait) {
 		ctx, cancel := operation(ctx, timeout)
 		defer cancel()
 		version := uint64(plan.Version.ValueInt64()) //nolint:gosec // not negative
@@ -283,19 +289,22 @@ func (r *entryResource) apply(
 }
 
 // put writes the entry on all members at once, and returns its version.
-func (r *entryResource) put(ctx context.Context, write api.KVWrite, timeout time.Duration, diags *diag.Diagnostics) uint64 {
-	ctx, cancel := operation(ctx, timeout)
+func (c *entryChange) put(ctx context.Context) uint64 {
+	ctx, cancel := operation(ctx, c.timeout)
 	defer cancel()
-	written, err := r.agent.WriteEntry(ctx, write)
+	written, err := c.agent.WriteEntry(ctx, c.write)
 	if err != nil {
-		addError(diags, "The entry could not be written", err)
+		addError(c.diags, "The entry could not be written", err)
 		return 0
 	}
-	if written.Unsaved != "" {
-		diags.AddWarning("The entry was not saved on the disk of the agent", "The other members got the entry, but "+
+
+	if written.Uncopied != "" && !known(c.plan.Wait) { // wait requires more, and has its own timeout
+		c.noteUncopied(ctx, written)
+	} else if written.Unsaved != "" {
+		c.diags.AddWarning("The entry was not saved on the disk of the agent", "The other members got the entry, but "+
 			"the agent has it only in memory: "+written.Unsaved)
 	}
-	warnWritten(write.Key, written, diags)
+	warnWritten(c.write.Key, written, c.diags)
 	return written.Entries[0].Version
 }
 
@@ -457,6 +466,8 @@ func (r *entryResource) Delete(ctx context.Context, req resource.DeleteRequest, 
 			state.refresh(conflict.Have)
 			resp.Diagnostics.Append(resp.State.Set(ctx, &state)...)
 		}
+	case deleted.Uncopied != "":
+		resp.Diagnostics.AddError("No other member has confirmed the deletion", sentence(printable(deleted.Err().Error())))
 	case deleted.Unsaved != "":
 		resp.Diagnostics.AddWarning("The deletion was not saved on the disk of the agent", "The other members got the "+
 			"deletion, but the agent has it only in memory: "+deleted.Unsaved)

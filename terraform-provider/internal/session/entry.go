@@ -155,6 +155,15 @@ func (a *Agent) DeleteEntry(ctx context.Context, write api.KVWrite, evenProtecte
 	return resp, err
 }
 
+// UndoCreation deletes an entry that WriteEntry has just created. It waits for no other member.
+func (a *Agent) UndoCreation(ctx context.Context, created api.Entry) error {
+	deletion := api.KVWrite{Key: created.Key, Delete: true, If: &created.Version}
+	return a.write(ctx, fmt.Sprintf("delete the entry %q", created.Key), func(ctx context.Context, c *client.Client) error {
+		_, err := c.KVChange(ctx, api.KVWriteRequest{Writes: []api.KVWrite{deletion}, NoWait: true})
+		return err
+	})
+}
+
 // LeaveEntry lets another resource of this run take an entry, with the condition of write.
 func (a *Agent) LeaveEntry(write api.KVWrite) {
 	o := a.EntryObject(write.Key)
@@ -209,8 +218,9 @@ func (a *Agent) changeEntry(ctx context.Context, write api.KVWrite) (resp api.KV
 			return nil // the entry is gone already
 		case sentBefore && exists && bytes.Equal(current.Value, write.Value):
 			// The earlier try has succeeded, and only its response was lost.
+			resp, err = c.KVChange(ctx, api.KVWriteRequest{Confirm: []string{write.Key}})
 			resp.Entries = []api.Entry{current}
-			return nil
+			return err
 		}
 		return finalError{&EntryConflictError{Key: write.Key, Want: *write.If, Have: current}}
 	})

@@ -19,7 +19,8 @@ func kvPutCommand() *cli.Command {
 		Args:     "[options] key [value|@file|-]",
 		Synopsis: "Write a value",
 		Help: `Write the value of a key. @FILE reads the value from a file, - from standard input. The default is
-an empty value.
+an empty value. The exit code is 0 when another member has the value, too, or if there is no other
+live member.
 
 With -wait, wait until all live members have the value and their entry handlers have succeeded,
 and show the result of each member. If a member does not have the value, or if a handler has failed

@@ -80,10 +80,15 @@ func kvChange(ctx context.Context, c *cli.Env, cl *client.Client, write api.KVWr
 		defer cancel()
 	}
 
-	resp, err := cl.KVChange(ctx, api.KVWriteRequest{Writes: []api.KVWrite{write}, Force: *o.force})
-	warnUnsaved(c, resp.Unsaved)
+	// For a single key, -wait requires more than one copy, and has its own time limit and report.
+	req := api.KVWriteRequest{Writes: []api.KVWrite{write}, Force: *o.force, NoWait: *o.wait != 0 && !write.Prefix}
+	resp, err := cl.KVChange(ctx, req)
 	warnSuperseded(c, resp.Superseded)
 	c.WarnAbout(resp.Warnings)
+	if err := resp.Err(); err != nil {
+		return resp, err
+	}
+	warnUnsaved(c, resp.Unsaved)
 	return resp, explainUnanswered(err, write)
 }
 

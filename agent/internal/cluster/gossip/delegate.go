@@ -75,6 +75,9 @@ func (d *delegate) NotifyMsg(buf []byte) {
 			}
 		}
 		if !d.seen.receive(raw, by) { // a copy of a message that this agent has forwarded
+			if entry && d.cfg.EntryAgain != nil {
+				d.cfg.EntryAgain(raw[1:])
+			}
 			continue
 		}
 		if entry {

@@ -98,6 +98,9 @@ type Config struct {
 	// DirectEntry is called before Entry for a message that its writer sends to all members. If it
 	// reports true, it has taken the message and will not forward it. It may be nil.
 	DirectEntry func(msg []byte) bool
+	// EntryAgain is called in place of Entry for a message that this agent has sent or forwarded. It
+	// may be nil.
+	EntryAgain func(msg []byte)
 	// Recognize reports whether a peer belongs to this cluster. nil trusts every address.
 	Recognize func(state.Contact) bool
 	// BeforeJoin can prevent the join of an address with an error. It may be nil.

@@ -1,6 +1,7 @@
 package importer
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"iter"
@@ -86,4 +87,31 @@ func (p *Plan) WriteBatch(
 		}
 	}
 	return resp, nil
+}
+
+// confirmTimeout limits the wait for one batch. The agent gives up much sooner, unless a member is
+// still fetching the entries.
+const confirmTimeout = 10 * time.Minute
+
+// Confirm waits until another member has the agent's present entries for the keys of an import. It
+// also covers those that needed no write: an earlier attempt may have left them only on this host.
+func Confirm(ctx context.Context, cl *client.Client, entries []api.Entry) error {
+	keys := make([]api.Entry, len(entries)) // without their values, more of them fit into a batch
+	for i, e := range entries {
+		keys[i].Key = e.Key
+	}
+
+	for batch := range Batches(keys) {
+		var req api.KVWriteRequest
+		for _, e := range batch {
+			req.Confirm = append(req.Confirm, e.Key)
+		}
+		waiting, cancel := context.WithTimeout(ctx, confirmTimeout)
+		resp, err := cl.KVChange(waiting, req)
+		cancel()
+		if err := cmp.Or(err, resp.Err()); err != nil {
+			return err
+		}
+	}
+	return nil
 }

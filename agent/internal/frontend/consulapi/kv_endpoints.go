@@ -175,6 +175,8 @@ func (s *Server) write(q *query, w api.KVWrite) (answer, error) {
 		return answer{}, &statusError{http.StatusTooManyRequests, err.Error()}
 	case err != nil:
 		return answer{}, err
+	case resp.Uncopied != "":
+		return answer{}, resp.Err()
 	case resp.Unsaved != "" && len(resp.Entries) > 0: // a write that has changed nothing needs no save
 		return answer{}, errors.New("the change was sent to the other members, " +
 			"but this agent cannot save it on its disk: " + resp.Unsaved)

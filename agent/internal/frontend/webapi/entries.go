@@ -64,6 +64,9 @@ func (s *session) write(r *http.Request, w api.KVWrite) (any, error) {
 		return nil, err
 	}
 	resp, err := s.backend.KVWrite(r.Context(), api.KVWriteRequest{Writes: []api.KVWrite{w}, Force: force})
+	if err == nil {
+		err = resp.Err()
+	}
 	if err == nil && resp.Unsaved != "" && len(resp.Entries) > 0 {
 		err = fmt.Errorf("%w: %s", errUnsaved, resp.Unsaved)
 	}

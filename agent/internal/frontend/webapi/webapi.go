@@ -226,7 +226,7 @@ func fail(w http.ResponseWriter, err error) {
 		code = http.StatusNotFound
 	case errors.Is(err, api.ErrProtected), errors.Is(err, deploy.ErrRolloutChanged):
 		code = http.StatusConflict
-	case errors.Is(err, errUnsaved):
+	case errors.Is(err, errUnsaved), errors.Is(err, api.ErrUncopied):
 		code = http.StatusInternalServerError
 	}
 	http.Error(w, err.Error(), code)

@@ -12,11 +12,12 @@ import (
 	"github.com/gossip/gossip/agent/internal/simulation/harness"
 )
 
-// Write writes an entry on an agent. An empty value deletes it.
+// Write writes an entry on an agent. An empty value deletes it. It waits for no other member, so that
+// a test can act while the entry is still on its way.
 func (c *Cluster) Write(at, key, value string) {
 	c.T.Helper()
 	w := api.KVWrite{Key: key, Value: []byte(value), Delete: value == ""}
-	if _, err := c.Agents[at].KVWrite(c.T.Context(), api.KVWriteRequest{Writes: []api.KVWrite{w}}); err != nil {
+	if _, err := c.Agents[at].KVWrite(c.T.Context(), api.KVWriteRequest{Writes: []api.KVWrite{w}, NoWait: true}); err != nil {
 		c.T.Fatalf("write %s on %s: %v", key, at, err)
 	}
 }

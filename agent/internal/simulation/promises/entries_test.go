@@ -187,6 +187,26 @@ func (m *model) missed(o *member, key int) *write {
 	return nil
 }
 
+// mustCopy reports whether o may confirm only writes that another member has.
+func (m *model) mustCopy(o *member) bool {
+	alive := func(h *member) bool { return m.alive(o, h) == yes }
+	return slices.ContainsFunc(m.peers(o), alive) || o.wasReady && m.mustWarn(o)
+}
+
+// mustConfirm reports whether no fault explains that a write of o is saved only there.
+func (m *model) mustConfirm(o *member) bool {
+	peers := m.peers(o)
+	besideSerf := len(peers) == 1 && peers[0].runsSerf && passed(m.settled())
+	return m.filled == 0 && (m.healthy() || besideSerf)
+}
+
+// mayHave reports whether an agent that answers e can have w, or a write that wins against it.
+func (m *model) mayHave(e entry, w *write) bool {
+	return e.failed || slices.ContainsFunc(m.writes[w.key], func(shown *write) bool {
+		return shown.value == e.value && shown.cluster == w.cluster && !slices.Contains(w.replaces, shown)
+	})
+}
+
 func (m *model) writeOf(key int, value string) *write {
 	if i := slices.IndexFunc(m.writes[key], func(w *write) bool { return w.value == value }); i >= 0 {
 		return m.writes[key][i]

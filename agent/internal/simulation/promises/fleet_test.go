@@ -268,7 +268,8 @@ func (f *fleet) send(h *fleetHost, req api.KVWrite, confirmed func()) {
 	ready, barred := h.ready && passed(f.quiet.Add(healBound)), h.barred
 	f.wrote()
 	f.background(hostName(h.index), func() error {
-		_, err := h.process.rpc.KVWrite(f.t.Context(), req)
+		// The next step must be able to come before the write has spread.
+		_, err := h.process.rpc.KVChange(f.t.Context(), api.KVWriteRequest{Writes: []api.KVWrite{req}, NoWait: true})
 		return err
 	}, func(err error) {
 		f.wrote()

@@ -264,10 +264,10 @@ func (w *world) putRelease(m *machine, s step) {
 		if s.has("http") {
 			return m.process.send(ctx, method, "kv/"+releaseKey, write.Value)
 		}
-		_, err := m.process.rpc.KVChange(ctx, api.KVWriteRequest{Writes: []api.KVWrite{write}, Force: s.has("force")})
+		_, err := m.process.rpc.KVChange(ctx, api.KVWriteRequest{Writes: []api.KVWrite{write}, Force: s.has("force"), NoWait: true})
 		return err
 	})
-	if !guarded || !passed(w.model.thawed) { // the scenarios about entries check other results
+	if !guarded || !passed(w.model.thawed) || savedOnlyHere(err) && s.has("same") { // the scenarios about entries check other results
 		return
 	}
 	refused := err != nil && strings.Contains(err.Error(), "gossip deploy site")

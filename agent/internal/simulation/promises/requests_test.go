@@ -204,7 +204,8 @@ func fill(_ *member, s step) request {
 		subject: "entries", valid: yes, apply: func(bool) {},
 		send: func(ctx context.Context, p *process) error {
 			for rest, size := s.number("kb")<<10, 50<<10; rest > 0 && size > 0; {
-				if _, err := p.rpc.KVWrite(ctx, api.KVWrite{Key: fmt.Sprint("fill/", rest), Value: make([]byte, size)}); err != nil {
+				write := api.KVWrite{Key: fmt.Sprint("fill/", rest), Value: make([]byte, size)}
+				if _, err := p.rpc.KVChange(ctx, api.KVWriteRequest{Writes: []api.KVWrite{write}, NoWait: true}); err != nil {
 					size /= 2
 				} else {
 					rest -= size

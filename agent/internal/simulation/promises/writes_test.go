@@ -12,8 +12,8 @@ import (
 	"github.com/gossip/gossip/agent/api"
 )
 
-// call runs a request to its end. Most take no virtual time, so that consecutive ones on different
-// hosts are concurrent.
+// call runs a request to its end. Unless it waits for another member, it takes no virtual time, so
+// that consecutive ones on different hosts are concurrent.
 func (w *world) call(f func(context.Context) error) (err error) {
 	w.background("call", func() error { return f(w.t.Context()) }, func(result error) { err = result })
 	w.finish()
@@ -43,7 +43,8 @@ func (w *world) plan(m *machine, s step, before entryReading) batch {
 		if e.value == "" && (deletion || condition != "") && b.missed == nil {
 			b.missed = w.model.missed(m.member, key)
 		}
-		if e.value == "" && w.model.crowded(m.member) {
+		asksOthers := deletion && condition == ""
+		if e.value == "" && (w.model.crowded(m.member) || asksOthers && !w.model.healthy()) {
 			b.valid = min(b.valid, maybe)
 		}
 		change := w.model.newWrite(m.member, key, deletion)
@@ -70,21 +71,30 @@ func (w *world) write(m *machine, s step) {
 	before := p.readEntries()
 	b := w.plan(m, s, before)
 	byHTTP := s.has("http") && len(b.requests) == 1 && b.requests[0].If == nil
+	concurrent := len(s.hosts) > 1 // the next host writes before this write has spread
+	mustConfirm := w.model.mustConfirm(m.member)
 	var resp api.KVWriteResponse
 	err := w.call(func(ctx context.Context) (err error) {
 		if byHTTP {
 			return p.writeHTTP(ctx, b.requests[0])
 		}
-		resp, err = p.rpc.KVWrite(ctx, b.requests...)
+		resp, err = p.rpc.KVChange(ctx, api.KVWriteRequest{Writes: b.requests, NoWait: concurrent})
 		return err
 	})
+	if savedOnlyHere(err) && !m.diskFull {
+		resp.Uncopied = err.Error()
+		err = nil
+	}
+	if resp.Uncopied != "" && mustConfirm {
+		w.report(violation{"entries: unconfirmed without a reason", fmt.Sprint(s, ": ", resp.Uncopied)})
+	}
 	if err == nil && b.valid == no {
 		w.report(violation{"entries: condition ignored", s.String()})
 	} else if err != nil && b.valid == yes {
 		w.report(violation{"entries: refused without a reason", fmt.Sprint(s, ": ", err)})
 	}
 	for _, change := range b.writes {
-		waited := time.Since(change.at) > 0 // for the first comparison with its seeds
+		waited := time.Since(change.at) > 0 // for its seeds, or for the members that a deletion asks
 		change.at = time.Now()
 		changed := slices.ContainsFunc(resp.Entries, func(e api.Entry) bool { return e.Key == keyPrefix+keys[change.key] }) ||
 			byHTTP && (change.value != "" || before.list[change.key].value != "")
@@ -98,12 +108,34 @@ func (w *world) write(m *machine, s step) {
 		case err == nil && changed:
 			change.saved = true
 			change.hold(m.member)
-		case err == nil && byHTTP && before.list[change.key].failed: // the response does not show what it has deleted
+			if resp.Uncopied == "" && !concurrent {
+				w.checkCopied(m, change)
+			}
+		case err == nil && byHTTP: // the response does not show whether it has fetched and deleted the key
 		default:
 			w.model.cancel(change)
 		}
 	}
 	w.observe()
+}
+
+// savedOnlyHere reports whether a write by HTTP has taken effect without a copy. Consul's API has no
+// field for that.
+func savedOnlyHere(err error) bool {
+	return err != nil && strings.Contains(err.Error(), string(api.ErrUncopied))
+}
+
+// checkCopied must be called at the moment when an agent has confirmed a write.
+func (w *world) checkCopied(writer *machine, change *write) {
+	if !w.model.mustCopy(writer.member) {
+		return
+	}
+	for _, m := range w.machines {
+		if m != writer && m.process != nil && w.model.mayHave(m.process.readEntries().list[change.key], change) {
+			return
+		}
+	}
+	w.report(violation{"entries: confirmed, but on one member", change.String()})
 }
 
 func (p *process) writeHTTP(ctx context.Context, req api.KVWrite) error {
@@ -124,11 +156,12 @@ func (w *world) empty(m *machine, s step) {
 		return
 	}
 	before := p.readEntries()
+	filled, _ := p.reader.KVList(w.t.Context(), "fill/", false) // without any, it needs an answer of a member
 	err := w.call(func(ctx context.Context) error {
 		_, err := p.rpc.KVWrite(ctx, api.KVWrite{Key: "fill/", Delete: true, Prefix: true})
 		return err
 	})
-	if err != nil && before.trusted && !m.diskFull {
+	if err != nil && before.trusted && !m.diskFull && (len(filled) > 0 || w.model.healthy()) {
 		w.report(violation{"entries: a full store cannot shrink", fmt.Sprint(s, ": ", err)})
 	}
 	if err == nil && before.ready && w.model.healthy() && !w.model.twoClusters() && passed(w.model.filledAt.Add(spreadBound)) {
