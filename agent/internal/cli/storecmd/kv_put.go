@@ -3,6 +3,7 @@ package storecmd
 import (
 	"context"
 	"flag"
+	"fmt"
 	"io"
 	"os"
 	"strings"
@@ -19,8 +20,8 @@ func kvPutCommand() *cli.Command {
 		Args:     "[options] key [value|@file|-]",
 		Synopsis: "Write a value",
 		Help: `Write the value of a key. @FILE reads the value from a file, - from standard input. The default is
-an empty value. The exit code is 0 when another member has the value, too, or if there is no other
-live member.
+an empty value, which replaces another value only with -if-version. The exit code is 0 when another
+member has the value, too, or if there is no other live member.
 
 With -wait, wait until all live members have the value and their entry handlers have succeeded,
 and show the result of each member. If a member does not have the value, or if a handler has failed
@@ -61,26 +62,21 @@ value, or if this agent is isolated. Members that run Serf are ignored.`,
 	}
 }
 
-// kvPut is kvWrite with a warning for an empty value, which is what a failed command in a pipe leaves.
+// kvPut is kvWrite, but replaces no value by an empty one without -if-version. That is what a failed
+// command in a pipe leaves.
 func kvPut(ctx context.Context, c *cli.Env, cl *client.Client, write api.KVWrite, o kvWriteOptions) (any, string, error) {
-	var old api.Entry
-	if len(write.Value) == 0 {
-		old, _, _ = cl.KVGet(ctx, write.Key) // the write may work even if this fails
-	}
-
-	resp, err := kvChange(ctx, c, cl, write, o)
-	if err != nil {
-		return nil, "", err
-	}
-
-	if old.Size > 0 && len(resp.Unchanged) == 0 {
-		undo := c.SudoPrefix() + "gossip kv rollback"
-		if write.Protect || len(resp.Warnings)+len(resp.Superseded) > 0 { // rollouts manage this key
-			undo = "gossip rollout start"
+	if len(write.Value) == 0 && write.If == nil {
+		old, _, err := cl.KVGetStable(ctx, write.Key)
+		switch {
+		case err != nil:
+			// The agent may lack the key. A write waits a moment for the cluster, and can then decide.
+			write.If = new(uint64)
+		case old.Size > 0:
+			return nil, "", fmt.Errorf("nothing was changed: the value is empty, and would replace %d bytes; "+
+				"if that is intended, add -if-version %d", old.Size, old.Version)
 		}
-		c.Warnf("an empty value has replaced %d bytes; to undo that, run '%s' for %q", old.Size, undo, write.Key)
 	}
-	return kvResult(ctx, c, cl, write, resp, *o.wait)
+	return kvWrite(ctx, c, cl, write, o)
 }
 
 // redirected reports whether an input is a pipe or a file.

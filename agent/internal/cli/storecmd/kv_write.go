@@ -109,7 +109,6 @@ func kvResult(
 		}
 		return resp, "", noKey(ctx, c, cl, write.Key)
 	case write.Prefix:
-		warnOutsideFolder(c, write.Key, resp.Entries)
 		text = fmt.Sprintf("Deleted %d entries\n", len(resp.Entries))
 	case write.Delete:
 		text = fmt.Sprintf("Deleted %s\n", output.Clean(write.Key))
@@ -175,22 +174,6 @@ func awaitWritten(
 // notCompared wraps an error of the wait that follows a successful write.
 func notCompared(err error) error {
 	return fmt.Errorf("the change was made, but the members could not be compared: %w", err)
-}
-
-// warnOutsideFolder names the deleted keys that a user who meant a folder does not expect: the
-// prefix app also matches app2/a.
-func warnOutsideFolder(c *cli.Env, prefix string, deleted []api.Entry) {
-	folder := strings.TrimSuffix(prefix, "/") + "/"
-	var others []string
-	for _, e := range deleted {
-		if !strings.HasPrefix(e.Key+"/", folder) {
-			others = append(others, output.Clean(e.Key))
-		}
-	}
-	if len(others) > 0 && len(others) < len(deleted) {
-		c.Warnf("keys outside %q were deleted, too: %s; 'gossip kv rollback KEY' restores one",
-			folder, strings.Join(others, ", "))
-	}
 }
 
 func replacedText(now *api.Entry) string {
