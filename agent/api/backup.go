@@ -44,6 +44,8 @@ type KVRestoreRequest struct {
 	// Entries need Key, Value, Flags, Version, Created, Previous and Writer. Protections and tokens are
 	// entries with their own keys. An entry without a version gets that of Complete.
 	Entries []Entry
+	// Deletions are the tombstones of deleted keys. They need the same fields, and a version.
+	Deletions []Entry `codec:",omitempty"`
 	// Complete is the time up to which the backup has all changes of its cluster; zero if unknown.
 	Complete time.Time
 }

@@ -103,6 +103,37 @@ func TestRebuiltCopyMeetsItsOriginal(t *testing.T) {
 	}
 }
 
+// The old host has missed the deletions, and has a write of its own from after them.
+func TestOldHostBringsNoDeletedKeyBack(t *testing.T) {
+	t.Parallel()
+	inv, err := invitation.New("prod", []string{"127.0.0.1:1"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	invited, _ := inv.Encode()
+	early, late := filepath.Join(t.TempDir(), "early"), filepath.Join(t.TempDir(), "late")
+
+	old := startWaiting(t, "old", invited)
+	outputOf(t, old, "cluster found -force", "kv put kept 1", "kv put deleted 1", "kv put again 1", "kv protect freed",
+		"failover set web -to us", "backup "+early)
+	lost := startWaiting(t, "lost", invited)
+	outputOf(t, lost, "restore -yes -found "+early, "kv rm deleted", "kv rm again", "kv unprotect freed", "failover rm web",
+		"backup "+late)
+
+	// A running cluster takes no deletions from a backup.
+	outputOf(t, old, "restore -yes "+late, "kv get deleted")
+
+	rebuilt := startWaiting(t, "rebuilt", invited)
+	outputOf(t, rebuilt, "restore -yes -found "+late)
+	outputOf(t, old, "kv put again 2", "join "+rebuilt.GossipAddr(), "kv verify -wait 1m")
+	for _, a := range []*agent.Agent{old, rebuilt} {
+		got := outputOf(t, a, "kv export")
+		if strings.Count(got, `"key"`) != 2 || outputOf(t, a, "kv get kept", "kv get again") != "12" {
+			t.Errorf("want only kept=1 and again=2, got:\n%s", got)
+		}
+	}
+}
+
 func TestTokenListShowsOrigin(t *testing.T) {
 	t.Parallel()
 	tokens := filepath.Join(t.TempDir(), "tokens")

@@ -53,24 +53,30 @@ func (s Session) Backup(ctx context.Context, req api.BackupRequest) (api.BackupR
 	return resp, s.logChange("secrets-read", nil)
 }
 
-// KVRestore adds the entries, protections and tokens of a backup with their versions.
+// KVRestore adds the entries, deletions, protections and tokens of a backup with their versions.
 func (s Session) KVRestore(ctx context.Context, req api.KVRestoreRequest) (resp api.KVRestoreResponse, err error) {
 	for _, kind := range []access.Kind{access.Store, access.Tokens} {
 		if err := s.allow(access.Change, kind, ""); err != nil {
 			return resp, err
 		}
 	}
-	if len(req.Entries) == 0 {
+	if len(req.Entries)+len(req.Deletions) == 0 {
 		return resp, nil
 	}
 
+	var writes []api.KVWrite
+	for _, e := range req.Entries {
+		writes = append(writes, api.KVWrite{Key: e.Key, Value: e.Value})
+	}
+	for _, e := range req.Deletions {
+		writes = append(writes, api.KVWrite{Key: e.Key, Delete: true})
+	}
+
 	// Some key prefixes have an owner: a part of the agent that reads them, and may refuse a value.
-	keys := make([]string, len(req.Entries))
-	writes := make([]api.KVWrite, len(req.Entries))
-	for i, e := range req.Entries {
-		keys[i] = e.Key
-		writes[i] = api.KVWrite{Key: e.Key, Value: e.Value}
-		if err := s.askOwners(writes[i]); err != nil {
+	keys := make([]string, len(writes))
+	for i, w := range writes {
+		keys[i] = w.Key
+		if err := s.askOwners(w); err != nil {
 			return resp, err
 		}
 	}

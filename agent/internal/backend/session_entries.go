@@ -102,6 +102,11 @@ func (s Session) KVRoom(ctx context.Context, req api.KVRoomRequest) (api.KVRoomR
 
 // allowList checks a list. An export must be complete, so the caller must be allowed to read all of it.
 func (s Session) allowList(req api.KVListRequest) error {
+	if req.Deletions {
+		if err := s.allowAll(access.See, access.Deleted, req.Key); err != nil {
+			return err
+		}
+	}
 	if !req.Whole && !req.Export {
 		switch {
 		case req.NoData:

@@ -466,7 +466,7 @@ func (s *Store) list(req api.KVListRequest) api.KVListResponse {
 	const entryOverhead = 100 // bytes that an entry counts besides its key and value
 	size := 0
 	entries.Each(req.Key, req.After, func(e *kv.Entry) bool {
-		if e.Deleted {
+		if e.Deleted != req.Deletions {
 			return true
 		}
 		// An export includes the hidden keys that users write, such as external services.

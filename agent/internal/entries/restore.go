@@ -15,17 +15,17 @@ func (s *Store) Restore(ctx context.Context, req api.KVRestoreRequest) (resp api
 		return resp, err
 	}
 
-	saved := make([]kv.Entry, len(req.Entries))
-	for i, e := range req.Entries {
-		saved[i] = kv.Entry{
-			Key:      e.Key,
-			Value:    e.Value,
-			Flags:    e.Flags,
-			Writer:   e.Writer,
-			Version:  kv.Version(e.Version),
-			Created:  kv.Version(e.Created),
-			Previous: kv.Version(e.Previous),
-		}
+	var saved []kv.Entry
+	for _, e := range req.Entries {
+		entry := withVersions(e)
+		entry.Value = e.Value
+		entry.Flags = e.Flags
+		saved = append(saved, entry)
+	}
+	for _, e := range req.Deletions {
+		tombstone := withVersions(e)
+		tombstone.Deleted = true
+		saved = append(saved, tombstone)
 	}
 
 	added, err := s.admission.change(func() (added []*kv.Entry, err error) {
@@ -34,4 +34,15 @@ func (s *Store) Restore(ctx context.Context, req api.KVRestoreRequest) (resp api
 	})
 	s.replicator.Spread(added...)
 	return resp, err
+}
+
+// withVersions returns an entry without a value that has the key, the versions and the writer of e.
+func withVersions(e api.Entry) kv.Entry {
+	return kv.Entry{
+		Key:      e.Key,
+		Writer:   e.Writer,
+		Version:  kv.Version(e.Version),
+		Created:  kv.Version(e.Created),
+		Previous: kv.Version(e.Previous),
+	}
 }

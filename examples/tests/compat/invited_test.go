@@ -237,6 +237,8 @@ func TestStoredBackups(t *testing.T) {
 			"kv put app/ü @" + write(t, lost.dir, "value", "\x00\xff\n"),
 			"kv import " + write(t, lost.dir, "import", `[{"key": "flagged", "flags": 42, "value": "eA=="}]`),
 			"kv protect protected/missing",
+			"kv put deleted 1",
+			"kv rm deleted",
 			"failover set web -to=us,ap -min-healthy=2",
 			"service register -external=rds-1 -name=sql -address=127.0.0.2 -port=19007",
 			"keys install " + newKey(),

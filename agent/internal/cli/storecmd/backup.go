@@ -30,9 +30,9 @@ func Backup() *cli.Command {
 		Name:     "backup",
 		Args:     "[options] FILE|-",
 		Synopsis: "Save the entries, tokens and keys of the cluster in a file",
-		Help: `Save what 'gossip restore' needs to rebuild the cluster: entries, protections, external services,
-failover rules, tokens, gossip keys, and the cluster's name and store ID. Only its owner can read the
-file. With -, write to standard output, unless that is a terminal.
+		Help: `Save what 'gossip restore' needs to rebuild the cluster: entries, the names of deleted keys,
+protections, external services, failover rules, tokens, gossip keys, and the cluster's name and store
+ID. Only its owner can read the file. With -, write to standard output, unless that is a terminal.
 
 If the agent may lack data, the exit code is 1, and the last file stays. So it does if that file has
 keys or tokens that the store has never had, or is of another cluster. A token needs the level
@@ -125,8 +125,8 @@ func takeBackup(
 	return f, agent, err
 }
 
-// fillBackup adds the entries, the tokens and their versions to f. Unless f may be stale, it first
-// checks that the agent has all data.
+// fillBackup adds the entries, the tokens, their versions and the deletions to f. Unless f may be
+// stale, it first checks that the agent has all data.
 func fillBackup(
 	ctx context.Context, c *cli.Env, cl *client.Client, f *backup.File, agent api.BackupResponse, wait time.Duration,
 ) (err error) {
@@ -147,7 +147,24 @@ func fillBackup(
 	if err != nil {
 		return err
 	}
-	return readVersions(ctx, cl, f)
+	if err := readVersions(ctx, cl, f); err != nil {
+		return err
+	}
+	return readDeletions(ctx, cl, f)
+}
+
+// readDeletions adds the deleted keys and protections to a backup that has its versions.
+func readDeletions(ctx context.Context, cl *client.Client, f *backup.File) error {
+	var tombstones []api.Entry
+	for _, prefix := range []string{"", kv.ProtectPrefix} {
+		list, err := cl.KVDeletions(ctx, prefix, f.Stale)
+		if err != nil {
+			return err
+		}
+		tombstones = append(tombstones, list...)
+	}
+	f.SetDeletions(tombstones)
+	return nil
 }
 
 // readVersions adds the versions of protections and tokens to a backup that has its entries and

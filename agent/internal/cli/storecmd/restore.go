@@ -56,7 +56,7 @@ interrupted, run it again. A token needs the level operate.
 On a host that has never had an agent, set it up as 'gossip init' does, found the cluster with the
 name, keys and store ID of the backup, and print the command with which other hosts join. If the new
 hosts have an invitation already and wait, run the command with -found on one of them. A rebuild keeps
-the versions of the backup.
+the versions of the backup and its deletions, so that an old host brings no deleted key back.
 
 To test a backup, run 'gossip init test' on a spare host, and then this command with -other-cluster.`,
 		Setup: func(c *cli.Env, fs *flag.FlagSet) cli.Action {
@@ -215,8 +215,12 @@ func (r *restoreRun) write(ctx context.Context, cl *client.Client, plan restore.
 			return err
 		}
 
-		// That leaves only the deletions for writePlan below. An entry that is both Deleted and
-		// Protected is no deletion, but the protection of a key without a value.
+		if err := r.writeTombstones(ctx, cl); err != nil {
+			return cli.Failed("Error restoring the deletions", err)
+		}
+
+		// That leaves only the deletions of -delete for writePlan below. An entry that is both
+		// Deleted and Protected is no deletion, but the protection of a key without a value.
 		var deletions []api.Entry
 		for _, e := range plan.Writes {
 			if e.Deleted && !e.Protected {
@@ -285,6 +289,17 @@ func (r *restoreRun) writeVersions(ctx context.Context, cl *client.Client, plan 
 
 	if len(newer) > 0 {
 		r.WarnAbout([]string{"the agent has newer versions of these keys, which stay: " + phrase.Quoted(newer)})
+	}
+	return nil
+}
+
+// writeTombstones lets a rebuilt store remember the deletions of the backup. Otherwise a host that
+// has missed them would bring their keys back.
+func (r *restoreRun) writeTombstones(ctx context.Context, cl *client.Client) error {
+	for batch := range importer.Batches(r.Selection.Of(r.File.Deletions())) {
+		if _, err := cl.KVRestore(ctx, api.KVRestoreRequest{Deletions: batch, Complete: r.File.Complete()}); err != nil {
+			return err
+		}
 	}
 	return nil
 }

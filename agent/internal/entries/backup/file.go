@@ -38,6 +38,9 @@ type File struct {
 	// Versions has "VERSION CREATED PREVIOUS WRITER" by the key in the store. Backups of version
 	// 0.4.0 lack it.
 	Versions map[string]string `json:"versions,omitempty"`
+	// Deleted has the same for the keys and protections whose deletions the store remembered. Backups
+	// up to version 0.10.0 lack it.
+	Deleted map[string]string `json:"deleted,omitempty"`
 	// Entries are as in package export.
 	Entries []api.Entry `json:"-"`
 }

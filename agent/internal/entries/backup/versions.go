@@ -2,6 +2,8 @@ package backup
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"time"
 
@@ -14,9 +16,7 @@ import (
 // keeps each access token and each protection of a key as an entry, too; reserved has those entries.
 func (f *File) SetVersions(reserved []api.Entry) {
 	f.Versions = map[string]string{}
-	set := func(e api.Entry) {
-		f.Versions[e.Key] = fmt.Sprintf("%d %d %d %s", e.Version, e.Created, e.Previous, e.Writer)
-	}
+	set := func(e api.Entry) { f.Versions[e.Key] = formatVersions(e) }
 	for _, e := range f.Entries {
 		if !e.Deleted {
 			set(e)
@@ -37,19 +37,49 @@ func (f *File) SetVersions(reserved []api.Entry) {
 	}
 }
 
+func formatVersions(e api.Entry) string {
+	return fmt.Sprintf("%d %d %d %s", e.Version, e.Created, e.Previous, e.Writer)
+}
+
+// parseVersions returns an entry with the fields of formatVersions. If the text is missing or invalid,
+// the entry has no version.
+func parseVersions(key, text string) api.Entry {
+	e := api.Entry{Key: key}
+	fields := strings.SplitN(text, " ", 4)
+	if _, err := fmt.Sscan(text, &e.Version, &e.Created, &e.Previous); err != nil || len(fields) < 4 {
+		return api.Entry{Key: key}
+	}
+	e.Writer = fields[3]
+	return e
+}
+
+// SetDeletions fills f.Deleted. Call it after SetVersions: a key that was deleted after its value was
+// read stays in the backup.
+func (f *File) SetDeletions(tombstones []api.Entry) {
+	f.Deleted = map[string]string{}
+	for _, e := range tombstones {
+		if f.Versions[e.Key] == "" {
+			f.Deleted[e.Key] = formatVersions(e)
+		}
+	}
+}
+
+// Deletions returns the tombstones for api.KVRestoreRequest, sorted by key.
+func (f *File) Deletions() (tombstones []api.Entry) {
+	for _, key := range slices.Sorted(maps.Keys(f.Deleted)) {
+		tombstones = append(tombstones, parseVersions(key, f.Deleted[key]))
+	}
+	return tombstones
+}
+
 // Stored converts entries and lines of tokens from f into the entries that the store had, with
 // their versions, for api.KVRestoreRequest. Each protection and each token becomes an entry of its
 // own. Deletions are left out.
 func (f *File) Stored(entries []api.Entry, tokens []string) (stored []api.Entry, _ error) {
 	add := func(key string, value []byte, flags uint64) {
-		e := api.Entry{Key: key, Value: value, Flags: flags}
-		// The fields are "VERSION CREATED PREVIOUS WRITER".
-		if fields := strings.SplitN(f.Versions[key], " ", 4); len(fields) == 4 {
-			if _, err := fmt.Sscan(f.Versions[key], &e.Version, &e.Created, &e.Previous); err != nil {
-				e.Version = 0 // as if the file had none
-			}
-			e.Writer = fields[3]
-		}
+		e := parseVersions(key, f.Versions[key])
+		e.Value = value
+		e.Flags = flags
 		stored = append(stored, e)
 	}
 

@@ -9,8 +9,9 @@ import (
 // backupWriter is the writer of a restored entry whose backup has no versions.
 const backupWriter = "(backup)"
 
-// Restore merges the entries of a backup, and keeps their original versions. So a restore undoes
-// nothing if the store later meets the cluster that the backup is from: the newer entries win.
+// Restore merges the entries and tombstones of a backup, and keeps their original versions. So a
+// restore undoes nothing if the store later meets the cluster that the backup is from: the newer
+// entries win.
 //
 // complete is the time up to which the backup has all changes, or zero. An entry without a version
 // gets the version of that time. newer has the keys that were not restored, because the store has a
@@ -22,7 +23,7 @@ func (s *Store) Restore(now, complete time.Time, saved []Entry) (added []*Entry,
 
 	entries := make([]*Entry, len(saved))
 	for i, e := range saved {
-		if e.Version == 0 {
+		if e.Version == 0 && !e.Deleted {
 			e.Version = max(versionAt(complete), 2) // version 1 is for the IDs of stores
 			e.Created = e.Version
 			e.Previous = 0
@@ -44,6 +45,9 @@ func (s *Store) Restore(now, complete time.Time, saved []Entry) (added []*Entry,
 	for _, e := range entries {
 		have := s.Get(e.Key)
 		restored := have.exists() && have.Flags == e.Flags && bytes.Equal(have.Value, e.Value)
+		if e.Deleted {
+			restored = !have.exists()
+		}
 		if !restored {
 			newer = append(newer, e.Key)
 		}
@@ -57,7 +61,7 @@ func checkRestored(now time.Time, e *Entry) error {
 		return checkUserKey(e.Key)
 	case len(e.Value) > MaxValue:
 		return fmt.Errorf("%q: %w", e.Key, ErrValueSize)
-	case e.Version > maxVersion || e.Created > e.Version || e.Previous > e.Version || len(e.Writer) > maxWriter:
+	case e.Version == 0 || e.Version > maxVersion || e.Created > e.Version || e.Previous > e.Version || len(e.Writer) > maxWriter:
 		return fmt.Errorf("%q has an invalid version or writer", e.Key)
 	case e.Version > maxAcceptedVersion(now):
 		return fmt.Errorf("%q was written at %s, more than a year ahead of the clock of this host; set the clock",
