@@ -24,6 +24,9 @@ const (
 	pushBurst = 8192
 	// pushPause is the minimum time between two rounds, so that a burst is sent in batches.
 	pushPause = 2 * time.Millisecond
+	// entryPause applies instead after a round with only one entry. Its client waits for a copy before
+	// it writes the next one, so a longer pause would collect nothing.
+	entryPause = 100 * time.Microsecond
 	// stockRate limits the messages a second that all gossip agents together push to one stock Serf
 	// agent. Serf's own gossip carries about as many.
 	stockRate  = 100
@@ -192,6 +195,9 @@ func (p *eagerPush) sendPending() (pause time.Duration) {
 
 	p.busy = false
 	p.due = time.Now().Add(pushPause)
+	if len(msgs) == 1 && wire.Type(msgs[0].msg[0]) == wire.TypeEntry {
+		p.due = time.Now().Add(entryPause)
+	}
 	if len(p.pending) > 0 {
 		p.notify()
 	}
