@@ -23,12 +23,10 @@ const MaxPacket = 1200
 
 // Limits of the requests that an agent answers and sends.
 const (
-	queueDepth   = 256         // requests waiting to be answered
-	workers      = 2           // goroutines that answer requests
-	streams      = 4           // simultaneous answers by TCP
-	streamWait   = time.Second // how long a further answer by TCP waits for its turn
-	inFlight     = 64          // simultaneous requests by this agent
-	totalRate    = 2000        // answers a second to all members together
+	queueDepth   = 256  // requests waiting to be answered
+	workers      = 2    // goroutines that answer requests
+	inFlight     = 64   // simultaneous requests by this agent
+	totalRate    = 2000 // answers a second to all members together
 	totalBurst   = 1000
 	memberRate   = 200 // answers a second to one member
 	memberBurst  = 200
@@ -95,7 +93,7 @@ type Peer struct {
 	handlers map[uint8]Handler // fixed after Start
 	queue    chan request
 	slots    chan struct{} // one for each request by this agent
-	streams  chan struct{} // one for each answer by TCP
+	backlog  *backlog      // of answers by TCP
 	stop     chan struct{}
 	once     sync.Once
 	running  sync.WaitGroup
@@ -138,7 +136,7 @@ func New(cfg Config) *Peer {
 		handlers:     map[uint8]Handler{},
 		queue:        make(chan request, queueDepth),
 		slots:        make(chan struct{}, inFlight),
-		streams:      make(chan struct{}, streams),
+		backlog:      newBacklog(),
 		stop:         make(chan struct{}),
 		pending:      map[uint64]chan<- answer{},
 		relayed:      map[uint64]relayed{},
@@ -282,18 +280,15 @@ func (p *Peer) answer(req request) {
 		return
 	}
 
-	// TCP can block, so the answer gets its own goroutine. Only a few may send at the same time.
+	// TCP can block, so the answer gets its own goroutine.
 	p.spawn(func() {
-		select {
-		case p.streams <- struct{}{}:
-			defer func() { <-p.streams }()
-		case <-time.After(streamWait):
+		msg, sent, ok := p.backlog.add(req.From, p.stop, func() []byte { return p.reply(req) })
+		if !ok {
 			p.count("dropped")
 			return
-		case <-p.stop:
-			return
 		}
-		if msg := p.reply(req); msg != nil {
+		defer sent()
+		if msg != nil {
 			p.recordSend(req.From, p.net.SendReliable(to.Addr, req.From, msg))
 		}
 	})

@@ -16,6 +16,11 @@ const (
 	writeSize    = 64 << 10 // a write shows its progress only when it returns
 )
 
+// writeTime limits each write of writeSize bytes on a connection without a deadline, such as that of a
+// user message. At 4 KiB/s such a write takes 16 s, and the kernel lets a blocked writer continue only
+// when a third of its buffer is free.
+const writeTime = time.Minute
+
 // transfers has the open connections that have carried progressSize bytes. Safe for concurrent use.
 type transfers struct {
 	open sync.Map // the keys are of type *transfer
@@ -63,6 +68,7 @@ func (c *transfer) Read(p []byte) (int, error) {
 
 func (c *transfer) Write(p []byte) (written int, _ error) {
 	for part := range slices.Chunk(p, writeSize) {
+		c.limitWrite()
 		n, err := c.Conn.Write(part)
 		written += n
 		if err != nil {
@@ -73,6 +79,16 @@ func (c *transfer) Write(p []byte) (written int, _ error) {
 		}
 	}
 	return written, nil
+}
+
+// limitWrite gives the next write writeTime, unless the connection has a deadline. Otherwise a peer
+// that has stopped reading would block it until TCP gives up, which takes 15 minutes, or for ever.
+func (c *transfer) limitWrite() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.deadline.IsZero() {
+		_ = c.SetWriteDeadline(time.Now().Add(writeTime)) // if that fails, so does the write
+	}
 }
 
 // carried counts n bytes, and extends the deadline after each progressSize of them.
