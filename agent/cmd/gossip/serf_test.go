@@ -79,8 +79,8 @@ func stable(text string) []string {
 // place of text, and which key is the primary one.
 var intended = strings.NewReplacer(`: null`, `: []`, `"`, ``, `  primary`, ``)
 
-// warnings are printed before the keys of Serf members are changed, and by force-leave of a live member.
-var warnings = regexp.MustCompile(`^Warning: (Serf members do not report whether they have a keyring file\.|"\w+" is alive, so it will rejoin).*\n`)
+// warnings are printed before the keys of Serf members are changed.
+var warnings = regexp.MustCompile(`^Warning: Serf members do not report whether they have a keyring file\..*\n`)
 
 // additions are the version in 'members -detailed', and the reasons of 'query'.
 var additions = regexp.MustCompile(`(?m) +Agent: \S+$|^No response from .*\n`)

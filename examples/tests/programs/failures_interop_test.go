@@ -34,7 +34,10 @@ func TestMixedForceLeave(t *testing.T) {
 			// refutation have the same Lamport time, Serf applies the one that arrives first, and
 			// gossip needs a minute to correct this.
 			m.eventually(func() error {
-				m.must(a, "force-leave", other.Name)
+				// gossip's command would refuse a live member.
+				if r := m.cli("serf", a, "force-leave", other.Name); r.Code != 0 {
+					return fmt.Errorf("force-leave on %s: %s", a.Name, r.Stdout)
+				}
 				soon, cancel := context.WithTimeout(m.ctx, 5*time.Second)
 				defer cancel()
 				return harness.Eventually(soon, func() error {
