@@ -20,9 +20,10 @@ func (a *Agent) session() backend.Session {
 // were reached. It returns an error if none was. With replay, user events that the members remember
 // are delivered. After a restart, events since the stop are always delivered: the snapshot knows
 // which are new. An empty list is no error. Join waits up to two seconds for the entries and
-// services of the cluster; Confidence reports whether they have arrived.
+// services of the cluster; Confidence reports whether they have arrived. An address of another
+// cluster with its own entries is an error: see api.JoinRequest.Force.
 func (a *Agent) Join(ctx context.Context, addrs []string, replay bool) (int, error) {
-	resp, err := a.session().Join(ctx, addrs, replay)
+	resp, err := a.session().Join(ctx, api.JoinRequest{Existing: addrs, Replay: replay})
 	return int(resp.Num), err
 }
 

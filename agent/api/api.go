@@ -84,6 +84,8 @@ type ForceLeaveRequest struct {
 type JoinRequest struct {
 	Existing []string
 	Replay   bool
+	// Force also joins members of another cluster, whose entries can then merge with those of the agent.
+	Force bool `codec:",omitempty"`
 }
 
 // JoinResponse has the number of addresses that were reached. It follows the header even on error.

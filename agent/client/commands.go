@@ -77,7 +77,8 @@ func checkFilters(req api.MembersFilteredRequest) error {
 }
 
 // Join makes the agent join the cluster of the given gossip addresses and returns how many of them
-// it reached; one is enough for success. With replay, the agent delivers past user events.
+// it reached; one is enough for success. With replay, the agent delivers past user events. An
+// address of another cluster with its own entries is an error: see api.JoinRequest.Force.
 func (c *Client) Join(ctx context.Context, addrs []string, replay bool) (int, error) {
 	resp, err := c.JoinWith(ctx, api.JoinRequest{Existing: addrs, Replay: replay})
 	return int(resp.Num), err

@@ -104,12 +104,12 @@ func (s Session) Doctor(ctx context.Context, req api.DoctorRequest) (api.DoctorR
 }
 
 // Join contacts members, and returns how many were reached.
-func (s Session) Join(ctx context.Context, addrs []string, replay bool) (api.JoinResponse, error) {
+func (s Session) Join(ctx context.Context, req api.JoinRequest) (api.JoinResponse, error) {
 	if err := s.allow(access.Change, access.Members, ""); err != nil {
 		return api.JoinResponse{}, err
 	}
-	resp, err := s.b.join(ctx, addrs, replay)
-	return resp, s.logChange("join", err, addrs...)
+	resp, err := s.b.join(ctx, req)
+	return resp, s.logChange("join", err, req.Existing...)
 }
 
 // Leave withdraws the services of this agent and leaves the cluster.

@@ -35,13 +35,20 @@ func (s Session) ClusterMerge(ctx context.Context, req api.ClusterRequest) (api.
 
 // join contacts the members at some addresses. They may have another key-value store than this
 // agent, so it then applies the rule for merging stores, and returns its notice for the operator.
-func (b *Backend) join(ctx context.Context, addrs []string, replay bool) (api.JoinResponse, error) {
+func (b *Backend) join(ctx context.Context, req api.JoinRequest) (api.JoinResponse, error) {
+	addrs := req.Existing
 	if len(addrs) == 0 {
 		return api.JoinResponse{}, nil
 	}
 
 	before := b.cfg.View.Roster()
-	n, err := b.cfg.Cluster.Join(ctx, addrs, replay)
+	hadPeers := before.Count(view.StatusAlive) > 1
+	adopts := b.cfg.Identity.Moved() && !hadPeers // it sets its entries aside, so nothing merges
+	join := b.cfg.Cluster.JoinOwnCluster
+	if req.Force || adopts {
+		join = b.cfg.Cluster.Join
+	}
+	n, err := join(ctx, addrs, req.Replay)
 	resp := api.JoinResponse{Num: int32(n)} //nolint:gosec // addresses
 	if n == 0 {
 		return resp, err
@@ -60,7 +67,6 @@ func (b *Backend) join(ctx context.Context, addrs []string, replay bool) (api.Jo
 	// The rule for merging depends on whether each side was a single host or a group. The other side
 	// was a group if all reached members are new to this agent, and there are several newcomers.
 	knewSome := slices.ContainsFunc(joined, func(name string) bool { return !slices.Contains(newcomers, name) })
-	hadPeers := before.Count(view.StatusAlive) > 1
 	theyHadPeers := !knewSome && len(newcomers) > 1
 	resp.Entries = b.cfg.Identity.Joined(joined, hadPeers, theyHadPeers)
 	return resp, err

@@ -33,17 +33,24 @@ const (
 // which are new. An empty list is no error. Join waits up to two seconds for the entries and
 // services of the cluster; Confidence reports whether they have arrived.
 func (c *Cluster) Join(ctx context.Context, addrs []string, replay bool) (int, error) {
+	return c.joinRequested(ctx, addrs, replay, nil)
+}
+
+// joinRequested is Join with a check of each address, which may be nil.
+func (c *Cluster) joinRequested(ctx context.Context, addrs []string, replay bool, check gossip.Check) (int, error) {
 	if slices.ContainsFunc(addrs, config.IsSeedCommand) {
 		return 0, seed.ErrNotConfigured
 	}
 	c.seeds.asked.Store(true)
-	return c.joinAndWait(ctx, addrs, replay, requestedJoin)
+	return c.joinAndWait(ctx, addrs, replay, requestedJoin, check)
 }
 
 // joinAndWait joins, and then waits up to syncWait for a complete view if it has found other
 // members.
-func (c *Cluster) joinAndWait(ctx context.Context, addrs []string, replay, automatic bool) (int, error) {
-	n, err := c.join(ctx, addrs, replay, automatic)
+func (c *Cluster) joinAndWait(
+	ctx context.Context, addrs []string, replay, automatic bool, check gossip.Check,
+) (int, error) {
+	n, err := c.joinIf(ctx, addrs, replay, automatic, check)
 	if automatic {
 		c.seeds.tried.Store(true)
 	}
@@ -70,6 +77,11 @@ func (c *Cluster) beginJoin() (end func()) {
 // has reached. With replay, user events from before the join are delivered. Automatic joins are
 // repeated, so only the first one logs its start and its failure here.
 func (c *Cluster) join(ctx context.Context, addrs []string, replay, automatic bool) (int, error) {
+	return c.joinIf(ctx, addrs, replay, automatic, nil)
+}
+
+// joinIf is join with a check of each address, which may be nil.
+func (c *Cluster) joinIf(ctx context.Context, addrs []string, replay, automatic bool, check gossip.Check) (int, error) {
 	defer c.beginJoin()()
 	if replay {
 		c.core.Post(state.Replay{})
@@ -88,7 +100,7 @@ func (c *Cluster) join(ctx context.Context, addrs []string, replay, automatic bo
 	}
 
 	ignoreOld := !replay
-	n, err := c.gossip.Join(ctx, addrs, ignoreOld)
+	n, err := c.gossip.JoinIf(ctx, addrs, ignoreOld, check)
 
 	// An agent that has reached only itself, and cannot read a list of seeds (srv= or exec=), does
 	// not know whether it is the first member. So the join has failed.
@@ -197,7 +209,7 @@ func (c *Cluster) startJoin(ctx context.Context) (int, error) {
 	done := make(chan struct{})
 	c.life.Go(func() {
 		defer close(done)
-		n, err = c.joinAndWait(c.life, c.cfg.StartJoin, c.cfg.ReplayOnJoin, automaticJoin)
+		n, err = c.joinAndWait(c.life, c.cfg.StartJoin, c.cfg.ReplayOnJoin, automaticJoin, nil)
 	})
 
 	// Return one tick after the view is complete, so that slightly slower seeds are counted too.

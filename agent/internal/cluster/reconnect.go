@@ -112,7 +112,7 @@ func (c *Cluster) contact(row *contact.Row, turn chan struct{}) {
 	var err error
 	switch row.Source {
 	case contact.Retry:
-		joined, err = c.joinAndWait(c.life, row.Names, c.cfg.ReplayOnJoin, automaticJoin)
+		joined, err = c.joinAndWait(c.life, row.Names, c.cfg.ReplayOnJoin, automaticJoin, nil)
 	case contact.Saved:
 		err = c.rejoin(row.Names[0], row.Addr, turn)
 	case contact.Seed:

@@ -66,12 +66,15 @@ func (c *Cluster) Open(place Place, hooks Hooks) error {
 		EventsSkipped: c.recordSkipped,
 		Reaped:        c.forget,
 		Departed:      c.depart,
-		Stores:        func() []string { return c.store().IDs },
-		Site:          c.cfg.Datacenter,
-		Quit:          c.loseName,
-		Probe:         c.probe,
-		Metric:        c.metricNames.record,
-		Log:           c.logs.Logger("serf"),
+		Stores: func() ([]string, bool) {
+			store := c.store()
+			return store.IDs, store.Shared
+		},
+		Site:   c.cfg.Datacenter,
+		Quit:   c.loseName,
+		Probe:  c.probe,
+		Metric: c.metricNames.record,
+		Log:    c.logs.Logger("serf"),
 	})
 
 	if err := c.restore(); err != nil {

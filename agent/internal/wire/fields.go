@@ -61,6 +61,9 @@ func (m *PushPull) fields(c *msgpack.Codec) {
 	if !c.Writing() || len(m.Stores) > 0 {
 		msgpack.Field(c, "Stores", &m.Stores, texts)
 	}
+	if !c.Writing() || m.Shared {
+		msgpack.Field(c, "Shared", &m.Shared, msgpack.Flag)
+	}
 	if !c.Writing() || m.Site != "" {
 		msgpack.Field(c, "Site", &m.Site, msgpack.Text)
 	}

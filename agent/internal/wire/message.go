@@ -88,6 +88,7 @@ type PushPull struct {
 	Disowned []string // members of the cluster from which the sender has moved in this run
 	Joining  bool     // the sender has left a cluster, and has not reached its seeds since
 	Stores   []string // IDs of the entries of the sender's cluster
+	Shared   bool     // the sender's store has had a peer
 	Site     string   // the datacenter of the sender, which 'gossip join' gives to a new host
 }
 

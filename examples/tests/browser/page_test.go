@@ -319,7 +319,7 @@ func TestTwoStores(t *testing.T) {
 	run(t, "kv", "verify", "-rpc-addr="+prod[0].host+":7373", "-wait=1m")
 	run(t, "kv", "verify", "-rpc-addr="+stage[0].host+":7373", "-wait=1m")
 	run(t, "leave", "-rpc-addr="+stage[1].host+":7373")
-	run(t, "join", "-rpc-addr="+stage[0].host+":7373", prod[0].host)
+	run(t, "join", "-force", "-rpc-addr="+stage[0].host+":7373", prod[0].host)
 	p := open(t, prod[0].url())
 	p.sees("1 member has a problem with entries", "stage-1: two stores", "(1 entry, last write", "gossip cluster adopt")
 	p.shot("stores")

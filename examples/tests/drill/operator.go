@@ -117,7 +117,7 @@ func (d *drill) recordRemedy(remedy string) {
 	}
 }
 
-var joinAdvice = regexp.MustCompile(`gossip join ([0-9.:]*[0-9])`)
+var joinAdvice = regexp.MustCompile(`gossip join -force ([0-9.:]*[0-9])`)
 
 // consultDoctor runs gossip doctor on a host. If that finds a fault, it applies the remedy, and
 // reports whether there was one.
@@ -149,7 +149,7 @@ func (d *drill) consultDoctor(h *host) bool {
 		// belongs on that host, so do nothing here.
 		return false
 	case joinAddr != "":
-		remedy = []string{"join", joinAddr}
+		remedy = []string{"join", joinAddr, "-force"}
 	case strings.Contains(report, "gossip cluster merge"):
 		remedy = []string{"cluster", "merge", "-yes"}
 	default:

@@ -195,7 +195,7 @@ func partClusters(d *drill) {
 
 	d.step(nil, "# the accident")
 	d.oracle.Joined(d.prod.id, staging.id)
-	d.gossip(hosts[0], "join", d.edge.addr)
+	d.gossip(hosts[0], "join", "-force", d.edge.addr)
 	d.pause(oracle.Change)
 
 	d.step(nil, "# staging gets a new key, empty data directories, and its backup")

@@ -98,7 +98,8 @@ func (r *joinResource) Schema(ctx context.Context, _ resource.SchemaRequest, res
 		MarkdownDescription: "Joins the agent to a cluster and keeps it joined. If the agent " +
 			"later sees no other members, for example after a restart, the next apply joins it " +
 			"again without replacing the resource. To join several agents, use a provider block " +
-			"with an alias for each.\n\n**Give each block that uses the cluster `depends_on` with this resource.** " +
+			"with an alias for each. The agent refuses a peer of another cluster that has its own entries." +
+			"\n\n**Give each block that uses the cluster `depends_on` with this resource.** " +
 			"Terraform does not know that they need the join. Before it, the agent is a cluster of one: an event " +
 			"reaches no other member, a data source lists none, and an entry or release can replace that of the " +
 			"cluster when the agent joins. Such a block only warns that the agent is alone.",

@@ -34,9 +34,10 @@ and keys, so an old invitation does no harm there.
 
 With addresses, make a running agent join the cluster of these members. Each is a gossip address,
 HOST[:PORT], or srv=NAME for the targets of SRV records. The default port is the agent's own gossip
-port. The join succeeds if at least one member is reached. If both sides already run with peers, their
-entries merge, and the newer write of each key wins. Only -format, -replay, and the options for RPC and
-tokens apply.`,
+port. The join succeeds if at least one member is reached. It refuses an address of another cluster:
+one with other entries, if both sides have had peers. With -force, their members and entries merge,
+and the newer write of each key wins. Only -force, -format, -replay, and the options for RPC and tokens
+apply.`,
 		Setup: func(c *cli.Env, fs *flag.FlagSet) cli.Action {
 			// The flags that are defined first apply only to an invitation.
 			opts := hostsetup.Flags(c, fs)
@@ -45,6 +46,7 @@ tokens apply.`,
 
 			r := c.RequestFlags(fs)
 			replay := fs.Bool("replay", false, "deliver past user events")
+			force := fs.Bool("force", false, "also join another cluster that has its own entries; this cannot be undone")
 
 			return func(ctx context.Context, addrs []string) error {
 				misplaced := "" // a given flag that requires an invitation
@@ -56,6 +58,8 @@ tokens apply.`,
 				switch invited := namesInvitation(addrs); {
 				case invited && (*replay || r.Addr != ""):
 					return cli.Usagef("-replay and -rpc-addr are only for addresses")
+				case invited && *force:
+					return cli.Usagef("-force is only for addresses; to leave another cluster, use -move")
 				case invited:
 					return joinInvited(ctx, r, addrs, opts)
 				case misplaced != "":
@@ -66,7 +70,7 @@ tokens apply.`,
 					return cli.Usagef("at least one address to join must be specified")
 				}
 				return r.Run(ctx, "Error joining the cluster", func(cl *client.Client) (any, string, error) {
-					resp, err := cl.JoinWith(ctx, api.JoinRequest{Existing: addrs, Replay: *replay})
+					resp, err := cl.JoinWith(ctx, api.JoinRequest{Existing: addrs, Replay: *replay, Force: *force})
 					if err == nil {
 						warnOfClosedPorts(ctx, c, cl)
 					}

@@ -43,8 +43,8 @@ type Config struct {
 	// Reconnect tries to rejoin a failed member. It may block: attempts run one after the other in
 	// a goroutine of their own.
 	Reconnect func(name string, addr netip.AddrPort)
-	// Stores returns wire.PushPull.Stores. It may be nil.
-	Stores func() []string
+	// Stores returns wire.PushPull.Stores and Shared. It may be nil.
+	Stores func() (ids []string, shared bool)
 	// Site is wire.PushPull.Site.
 	Site string
 	// Intent receives the join and leave intents that this agent sends or passes on. It may be nil.
@@ -161,7 +161,7 @@ func (c *Core) LocalState() []byte {
 		return nil
 	}
 	if c.cfg.Stores != nil {
-		msg.Stores = c.cfg.Stores()
+		msg.Stores, msg.Shared = c.cfg.Stores()
 	}
 	msg.Site = c.cfg.Site
 	return wire.Encode(msg)

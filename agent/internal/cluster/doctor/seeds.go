@@ -98,7 +98,7 @@ func (s Seed) finding(l *Local) api.Finding {
 				"if the seed belongs to another cluster, remove it from -join and -retry-join")
 	case s.OtherStore:
 		f.Text = fmt.Sprintf("the seed %s is not joined, because it now shares another store with other hosts", s.Addr)
-		f.Remedy = fmt.Sprintf("if it has moved to another cluster, %s; otherwise run `sudo gossip join %s`",
+		f.Remedy = fmt.Sprintf("if it has moved to another cluster, %s; otherwise run `sudo gossip join -force %s`",
 			l.remedy(otherSeeds, "remove it from -join and -retry-join"), s.Addr)
 	default:
 		f.Text = fmt.Sprintf("the seed %s answers, but is not a member yet, so the cluster is split", s.Addr)

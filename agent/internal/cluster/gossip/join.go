@@ -36,12 +36,22 @@ func (e *JoinError) Unwrap() []error { return e.Failures }
 // join are not delivered. When ctx ends Join returns at once; an exchange under way may still
 // succeed behind it.
 func (g *Gossip) Join(ctx context.Context, addrs []string, ignoreOld bool) (int, error) {
-	return g.join(ctx, addrs, ignoreOld, func() error { return nil })
+	return g.JoinIf(ctx, addrs, ignoreOld, nil)
+}
+
+// Check can prevent the join of one resolved address with an error.
+type Check func(addr string) error
+
+// JoinIf is Join with a check of each address, which may be nil.
+func (g *Gossip) JoinIf(ctx context.Context, addrs []string, ignoreOld bool, check Check) (int, error) {
+	return g.join(ctx, addrs, ignoreOld, func() error { return nil }, check)
 }
 
 // join calls verify, and joins the addresses unless it returns an error. The work runs in a
 // goroutine, because memberlist takes no context and the caller must be able to stop waiting.
-func (g *Gossip) join(ctx context.Context, addrs []string, ignoreOld bool, verify func() error) (int, error) {
+func (g *Gossip) join(
+	ctx context.Context, addrs []string, ignoreOld bool, verify func() error, check Check,
+) (int, error) {
 	type result struct {
 		n   int
 		err error
@@ -68,7 +78,7 @@ func (g *Gossip) join(ctx context.Context, addrs []string, ignoreOld bool, verif
 			g.ignoreOld.Add(1)
 			defer g.ignoreOld.Add(-1)
 		}
-		n, err := g.joinEach(ctx, addrs)
+		n, err := g.joinEach(ctx, addrs, check)
 		if n > 0 { // notify the reader of Joined
 			select {
 			case g.joined <- struct{}{}:
@@ -133,16 +143,16 @@ func staggered(n int, try func(i int) (int, error)) (int, error) {
 
 // joinEach joins all addresses with staggered starts. memberlist's own Join would wait ten seconds
 // for each silent address in turn.
-func (g *Gossip) joinEach(ctx context.Context, addrs []string) (int, error) {
+func (g *Gossip) joinEach(ctx context.Context, addrs []string, check Check) (int, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(g.filter.Alive(), cancel)()
-	return staggered(len(addrs), func(i int) (int, error) { return g.joinOne(ctx, addrs[i]) })
+	return staggered(len(addrs), func(i int) (int, error) { return g.joinOne(ctx, addrs[i], check) })
 }
 
 // joinOne resolves one address as the user has given it, and joins the resulting addresses as they
 // arrive. It returns how many it has reached, and the errors only if there was none.
-func (g *Gossip) joinOne(ctx context.Context, given string) (int, error) {
+func (g *Gossip) joinOne(ctx context.Context, given string, check Check) (int, error) {
 	// A list (srv= or exec=) may name the whole cluster. So after its first answer, the addresses
 	// of known members are skipped. members is nil until then.
 	var members atomic.Pointer[map[string]bool]
@@ -150,7 +160,7 @@ func (g *Gossip) joinOne(ctx context.Context, given string) (int, error) {
 		if known := members.Load(); known != nil && (*known)[addr] {
 			return 0, nil
 		}
-		n, err := g.joinResolved(addr)
+		n, err := g.joinResolved(addr, check)
 		if n > 0 && list {
 			members.Store(new(g.peerList.addrs()))
 		}
@@ -192,10 +202,14 @@ func (g *Gossip) joinOne(ctx context.Context, given string) (int, error) {
 	return 0, multierror.Append(resolveErr, failures...).ErrorOrNil()
 }
 
-// joinResolved exchanges state with the agent at one address, unless Config.BeforeJoin prevents it.
-func (g *Gossip) joinResolved(addr string) (int, error) {
-	if g.cfg.BeforeJoin != nil {
-		if err := g.cfg.BeforeJoin(addr); err != nil {
+// joinResolved exchanges state with the agent at one address, unless Config.BeforeJoin or check
+// prevents it.
+func (g *Gossip) joinResolved(addr string, check Check) (int, error) {
+	for _, before := range []Check{g.cfg.BeforeJoin, check} {
+		if before == nil {
+			continue
+		}
+		if err := before(addr); err != nil {
 			return 0, err
 		}
 	}
@@ -230,7 +244,7 @@ func (g *Gossip) Rejoin(ctx context.Context, name, addr string) error {
 
 	const ignoreOld = false
 	verify := func() error { return g.Verify(name, to) }
-	_, err = g.join(ctx, []string{mlprivate.JoinAddr(name, addr)}, ignoreOld, verify)
+	_, err = g.join(ctx, []string{mlprivate.JoinAddr(name, addr)}, ignoreOld, verify, nil)
 	return err
 }
 

@@ -20,7 +20,7 @@ type operations interface {
 	Stats() (api.Stats, error)
 	Reload(context.Context, api.ReloadRequest) (api.ReloadResponse, error)
 	Leave(context.Context) error
-	Join(ctx context.Context, addrs []string, replay bool) (api.JoinResponse, error)
+	Join(context.Context, api.JoinRequest) (api.JoinResponse, error)
 	ForceLeave(ctx context.Context, node string, prune bool) error
 }
 
@@ -42,8 +42,7 @@ func (s *Server) join(q *query) (answer, error) {
 	if q.arg == "" {
 		return answer{}, badRequest("Missing address")
 	}
-	const replayEvents = false
-	_, err := q.backend.Join(q.Context(), []string{q.arg}, replayEvents)
+	_, err := q.backend.Join(q.Context(), api.JoinRequest{Existing: []string{q.arg}})
 	return answer{}, err
 }
 

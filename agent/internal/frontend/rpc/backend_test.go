@@ -199,11 +199,11 @@ func (s fakeSession) Log() (*logs.Ring, error)                     { return s.ri
 func (s fakeSession) Subscribe() (*event.Cursor, error)            { return s.real.Subscribe() }
 func (s fakeSession) Respond(q *event.Query, payload []byte) error { return s.real.Respond(q, payload) }
 
-func (s fakeSession) Join(ctx context.Context, addrs []string, replay bool) (api.JoinResponse, error) {
-	if len(addrs) == 0 {
-		return s.real.Join(ctx, addrs, replay)
+func (s fakeSession) Join(ctx context.Context, req api.JoinRequest) (api.JoinResponse, error) {
+	if len(req.Existing) == 0 {
+		return s.real.Join(ctx, req)
 	}
-	n, err := s.fakeBackend.Join(ctx, addrs, replay)
+	n, err := s.fakeBackend.Join(ctx, req.Existing, req.Replay)
 	return api.JoinResponse{Num: int32(n)}, err
 }
 

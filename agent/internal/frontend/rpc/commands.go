@@ -29,8 +29,8 @@ type Backend interface {
 	Subscribe() (*event.Cursor, error)
 	Log() (*logs.Ring, error)
 	Respond(q *event.Query, payload []byte) error
-	// Join returns how many of the addresses were reached; with at least one there is no error.
-	Join(ctx context.Context, addrs []string, replay bool) (api.JoinResponse, error)
+	// Join returns how many of the addresses were reached, also with an error.
+	Join(context.Context, api.JoinRequest) (api.JoinResponse, error)
 	// Leave leaves the cluster. It does not stop the agent: see Server.Left.
 	Leave(ctx context.Context) error
 	ForceLeave(ctx context.Context, node string, prune bool) error
@@ -254,7 +254,7 @@ func (c *conn) forceLeave(_ uint64, req api.ForceLeaveRequest) answer {
 }
 
 func (c *conn) join(_ uint64, req api.JoinRequest) answer {
-	resp, err := c.backend.Join(c.ctx, req.Existing, req.Replay)
+	resp, err := c.backend.Join(c.ctx, req)
 	return answer{err: err, body: resp}
 }
 

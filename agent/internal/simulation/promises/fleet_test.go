@@ -375,7 +375,7 @@ func (f *fleet) join(s step) {
 		f.joining(h, to)
 	}
 	err := f.call(func(ctx context.Context) error {
-		resp, err := h.process.rpc.JoinWith(ctx, api.JoinRequest{Existing: []string{to.addr.String()}})
+		resp, err := h.process.rpc.JoinWith(ctx, api.JoinRequest{Existing: []string{to.addr.String()}, Force: true})
 		f.log(resp.Entries)
 		return err
 	})

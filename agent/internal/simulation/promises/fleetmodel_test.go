@@ -469,7 +469,7 @@ func (f *fleet) allowMerge(hosts []*fleetHost) {
 	}
 }
 
-// joining applies gossip join. It merges the stores of separate groups that have kept their name and key.
+// joining applies gossip join -force. It merges the stores of separate groups that have kept their name and key.
 func (f *fleet) joining(h, to *fleetHost) {
 	both := f.among(h.group | to.group)
 	steady, apart := f.checked.stores, h.group&to.group == 0

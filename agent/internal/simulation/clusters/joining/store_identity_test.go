@@ -394,9 +394,11 @@ func TestBlankStoresAgree(t *testing.T) {
 }
 
 func TestOperatorJoins(t *testing.T) {
-	join := func(f clustertest.Fleet, from, to int, want string) {
+	const plain, forced = false, true
+	join := func(f clustertest.Fleet, from, to int, force bool, want string) {
 		f.T.Helper()
-		resp, err := f.Nth(from).Client().JoinWith(f.T.Context(), api.JoinRequest{Existing: []string{inmemory.Addr(to).String()}})
+		req := api.JoinRequest{Existing: []string{inmemory.Addr(to).String()}, Force: force}
+		resp, err := f.Nth(from).Client().JoinWith(f.T.Context(), req)
 		if err != nil || !strings.Contains(resp.Entries, want) {
 			f.T.Errorf("got %+v, %v; want %q", resp, err, want)
 		}
@@ -405,7 +407,7 @@ func TestOperatorJoins(t *testing.T) {
 	t.Run("two groups", func(t *testing.T) {
 		clustertest.WithFleet(t, func(_ *testing.T, f clustertest.Fleet) {
 			twoClusters(f, clustertest.Place{})
-			join(f, 5, 2, "2 in the store of n002, and 0 in that of this agent")
+			join(f, 5, 2, forced, "2 in the store of n002, and 0 in that of this agent")
 			f.WantOneCluster(staging, 0, 1, 2, 3, 4, 5)
 		})
 	})
@@ -422,7 +424,7 @@ func TestOperatorJoins(t *testing.T) {
 			f.Run(clustertest.Place{}.With(0), 0, 3)
 			f.Put(3, "b=1")
 			f.Net.Drop(func(_, _ netip.AddrPort) bool { return false })
-			join(f, 1, 0, "Merged two stores")
+			join(f, 1, 0, forced, "Merged two stores")
 			f.WantOneCluster("a=1 b=1", 0, 1, 2, 3)
 		})
 	})
@@ -431,7 +433,7 @@ func TestOperatorJoins(t *testing.T) {
 			twoClusters(f, clustertest.Place{})
 			f.Leave(5)
 			f.Run(clustertest.Place{}, 5)
-			join(f, 5, 2, "The entries stay apart")
+			join(f, 5, 2, forced, "The entries stay apart")
 			f.Want(staging, 5)
 			f.Want(production, 0, 1, 2)
 			f.WantFault("two stores", 0, 5)
@@ -451,7 +453,7 @@ func TestOperatorJoins(t *testing.T) {
 				f.Run(clustertest.Place{}, 5)
 				f.Put(0, "a=1")
 				f.Put(5, "b=1")
-				join(f, from, 5-from, "")
+				join(f, from, 5-from, plain, "")
 				f.WantOneCluster("a=1 b=1", 0, 1, 5)
 			})
 		})
@@ -461,7 +463,7 @@ func TestOperatorJoins(t *testing.T) {
 			prod, _ := twoClusters(f, clustertest.Guards["name"])
 			f.Leave(5)
 			f.Run(prod.With(), 5)
-			join(f, 5, 2, "entries-other-cluster-")
+			join(f, 5, 2, plain, "entries-other-cluster-")
 			f.Want(production, 0, 1, 2, 5)
 		})
 	})
