@@ -465,7 +465,7 @@ func (d *demo) explain(ctx context.Context) error {
 	d.Say("  %s members -rpc-addr=%s", gossip, a.RPC)
 	d.Say("  %s monitor -rpc-addr=%s", gossip, a.RPC)
 	d.Say("  %s resolve -dns-addr=%s web.service.gossip SRV", gossip, a.DNS)
-	d.Say("  %s agent -node=cache-1 -bind=%s:0 -rpc-addr=%s:0 -dns-addr= -tag=role=cache -tag=port=6379 -join=%s",
+	d.Say("  %s agent -node=cache-1 -bind=%s:0 -rpc-addr=%s:0 -dns-addr= -http-addr= -tag=role=cache -tag=port=6379 -join=%s",
 		gossip, harness.Loopback(4), harness.Loopback(4), a.Gossip)
 	if d.balancer != nil {
 		d.Say("  curl http://%s/ # or any browser", d.balancer.Addr)

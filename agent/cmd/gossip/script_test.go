@@ -121,7 +121,7 @@ func scriptStart(ts *testscript.TestScript, neg bool, args []string) {
 	}
 	name := args[0]
 	line := append([]string{"agent", "-node", name, "-bind", "127.0.0.1:0", "-rpc-addr", "127.0.0.1:0",
-		"-dns-addr", "127.0.0.1:0", "-profile", "local"}, args[1:]...)
+		"-dns-addr", "127.0.0.1:0", "-http-addr", "127.0.0.1:0", "-profile", "local"}, args[1:]...)
 	r, err := harness.Start(programIn(ts.Getenv("WORK"), append(os.Environ(), "HOME="+ts.Getenv("WORK")), "gossip", line...))
 	ts.Check(err)
 	agents, _ := ts.Value("agents").(map[string]*harness.Process)

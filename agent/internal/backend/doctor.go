@@ -190,6 +190,7 @@ func (b *Backend) examineSelf(ctx context.Context, snap *view.Snapshot) doctor.L
 		local.Unfounded = snap.Confidence.Reason(view.WaitFounding)
 	}
 	local.UsersPublish = rpc.Users >= access.Write && rpc.AdminGroup
+	local.HTTPTaken = *b.takenHTTP.Load()
 	local.Pending = *b.pendingRestart.Load()
 
 	local.Host.LostAddress = status.Lost
@@ -216,6 +217,7 @@ func (b *Backend) examineSelf(ctx context.Context, snap *view.Snapshot) doctor.L
 func examineDNS(ctx context.Context, dns *dnsbridge.Bridge, local *doctor.Local) {
 	addrs := dns.Addrs()
 	local.DNSAddr = strings.Join(addrs, ", ")
+	local.DNSTaken = dns.TakenAddr()
 	local.DNSWaiting = dns.Waiting()
 	local.Recursors = dns.RecursorProblems()
 	local.DNSRefused = dns.RefusedNetworks()

@@ -6,6 +6,7 @@ import (
 	"context"
 	"crypto/tls"
 	"net"
+	"sync/atomic"
 
 	"github.com/hashicorp/go-hclog"
 
@@ -52,8 +53,8 @@ type Frontend struct {
 	rpcRemote bool // other hosts can reach RPC
 
 	rpcAddr, rpcTLSAddr string
-	httpAddr            net.Addr // nil: no HTTP
-	httpsAddr           net.Addr // nil: no HTTPS
+	httpAddr            atomic.Pointer[net.Addr] // nil: no HTTP
+	httpsAddr           net.Addr                 // nil: no HTTPS
 }
 
 // New reads the tokens and certificates. Nothing listens yet.

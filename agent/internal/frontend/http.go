@@ -6,6 +6,7 @@ import (
 	"net"
 	"net/http"
 	"strings"
+	"time"
 
 	"github.com/gossip/gossip/agent/internal/access"
 	"github.com/gossip/gossip/agent/internal/backend/monitoring"
@@ -13,12 +14,14 @@ import (
 	"github.com/gossip/gossip/agent/internal/frontend/httpserver"
 	"github.com/gossip/gossip/agent/internal/frontend/ui"
 	"github.com/gossip/gossip/agent/internal/frontend/webapi"
+	"github.com/gossip/gossip/agent/internal/system/life"
+	"github.com/gossip/gossip/agent/internal/system/ports"
 	"github.com/gossip/gossip/agent/x/errno"
 )
 
 // StartHTTP serves Consul's API, the web page and the monitoring endpoints on the HTTP and HTTPS
-// addresses that are set. dnsAddr is the DNS address that Consul's API reports; "" if DNS is off.
-func (f *Frontend) StartHTTP(dnsAddr string) error {
+// addresses that are set. dnsAddr returns the DNS address that Consul's API reports, or "".
+func (f *Frontend) StartHTTP(dnsAddr func() string) error {
 	if f.cfg.Addrs.HTTP == "" && f.cfg.Addrs.HTTPS == "" {
 		return nil
 	}
@@ -54,26 +57,29 @@ func (f *Frontend) StartHTTP(dnsAddr string) error {
 
 	const withTLS, withoutTLS = true, false
 	serve := func(l net.Listener, tls bool) {
-		f.life.Go(func() {
+		started := f.life.Go(func() {
 			if err := server.Serve(l, tls); err != nil {
 				f.cfg.Quit(err)
 			}
 		})
+		if !started {
+			_ = l.Close()
+		}
 	}
 
-	l, err := f.listenHTTP()
+	err := f.listenHTTP(func(l net.Listener) {
+		f.httpAddr.Store(new(l.Addr()))
+		serve(l, withoutTLS)
+	})
 	if err != nil {
 		return err
-	}
-	if l != nil { // nil if HTTP is off, or if its default address is in use
-		f.httpAddr = l.Addr()
-		serve(l, withoutTLS)
 	}
 
 	if f.cfg.Addrs.HTTPS == "" {
 		return nil
 	}
-	if l, err = f.openListener("HTTPS", f.cfg.Addrs.HTTPS); err != nil {
+	l, err := f.openListener("HTTPS", f.cfg.Addrs.HTTPS)
+	if err != nil {
 		return err
 	}
 	f.httpsAddr = l.Addr()
@@ -81,20 +87,42 @@ func (f *Frontend) StartHTTP(dnsAddr string) error {
 	return nil
 }
 
-// listenHTTP opens the listener without TLS, or returns nil if there is none. As for DNS, the agent
-// runs without HTTP if the default address is in use.
-func (f *Frontend) listenHTTP() (net.Listener, error) {
-	if f.cfg.Addrs.HTTP == "" {
-		return nil, nil //nolint:nilnil // no listener is not a fault
+// listenHTTP passes the listener without TLS to serve, unless HTTP is off. As for DNS, the agent waits
+// in the background if another program has the default address.
+func (f *Frontend) listenHTTP(serve func(net.Listener)) error {
+	addr := f.cfg.Addrs.HTTP
+	if addr == "" {
+		return nil
 	}
-	l, err := f.openListener("HTTP", f.cfg.Addrs.HTTP)
-	if errno.IsAddrTaken(err) && !f.cfg.Settings.HTTPAddrSet {
-		f.cfg.Logs.Logger("http").Warn(
-			"no HTTP: the default address is taken, perhaps by Consul or another agent; choose one with -http-addr",
-			"addr", f.cfg.Addrs.HTTP)
-		return nil, nil //nolint:nilnil // as above
+
+	l, err := f.openListener("HTTP", addr)
+	switch {
+	case errno.IsAddrTaken(err) && !f.cfg.Settings.HTTPAddrSet:
+		f.cfg.Logs.Logger("http").Warn("another program has the default HTTP address; waiting for it", "addr", addr)
+		f.cfg.Backend.SetTakenHTTP(addr)
+		f.life.Go(func() { f.takeOverHTTP(addr, serve) })
+	case err != nil:
+		return err
+	default:
+		serve(l)
 	}
-	return l, err
+	return nil
+}
+
+// takeOverHTTP listens on an address when the program that had it is gone.
+func (f *Frontend) takeOverHTTP(addr string, serve func(net.Listener)) {
+	var vacancy ports.Vacancy
+	for life.Sleep(f.life, ports.Interval) == nil {
+		if !vacancy.Observe(time.Now(), ports.TakenTCP(addr)) {
+			continue
+		}
+		if l, err := f.listen(addr); err == nil {
+			serve(l)
+			f.cfg.Backend.SetTakenHTTP("")
+			f.cfg.Logs.Logger("http").Info("serving HTTP", "addr", addr)
+			return
+		}
+	}
 }
 
 // openListener is listen with an error that names the flag.
@@ -107,17 +135,23 @@ func (f *Frontend) openListener(what, addr string) (net.Listener, error) {
 }
 
 // HTTPAddr returns the address of the HTTP server, or nil if there is none.
-func (f *Frontend) HTTPAddr() net.Addr { return f.httpAddr }
+func (f *Frontend) HTTPAddr() net.Addr {
+	if addr := f.httpAddr.Load(); addr != nil {
+		return *addr
+	}
+	return nil
+}
 
 // WebPage returns the address of the web page, or "" if there is none.
 func (f *Frontend) WebPage() string {
+	httpAddr := f.HTTPAddr()
 	switch {
-	case f.httpAddr != nil && f.httpAddr.Network() == "tcp":
-		return "http://" + f.httpAddr.String()
+	case httpAddr != nil && httpAddr.Network() == "tcp":
+		return "http://" + httpAddr.String()
 	case f.httpsAddr != nil:
 		return "https://" + f.httpsAddr.String()
-	case f.httpAddr != nil:
-		return f.httpAddr.String()
+	case httpAddr != nil:
+		return httpAddr.String()
 	}
 	return ""
 }

@@ -163,6 +163,14 @@ func prepare(ctx context.Context, h host, inv invitation.Invitation, opts Option
 		return plan{}, err
 	}
 
+	// A member that already runs beside another program must be able to repeat its command. With
+	// NoStart, the files may be for another host.
+	if d.role != member && !opts.NoStart {
+		if err := h.checkDefaultPorts(); err != nil {
+			return plan{}, err
+		}
+	}
+
 	var found survey
 	if d.role != member { // a member needs no seed to accept it
 		if found, err = h.survey(ctx, d, opts); err != nil {

@@ -183,6 +183,9 @@ type Local struct {
 	DNSError  string
 	Shared    []string // other live members that announce the same address
 
+	// DNSTaken and HTTPTaken are the default addresses, while other programs have them.
+	DNSTaken, HTTPTaken string
+
 	DNSWaiting []string      // addresses that the DNS server does not listen on yet
 	Recursors  []string      // problems of the recursors
 	DNSRefused []string      // networks of local clients that were refused the recursors

@@ -22,6 +22,9 @@ func (l *Local) Examine(others []Member) []api.Finding {
 	}
 
 	// What the agent waits for.
+	if l.HTTPTaken != "" {
+		found = append(found, portTaken("http", l.HTTPTaken))
+	}
 	if l.Unready != "" {
 		found = append(found, api.Finding{
 			Check:  "ready",
@@ -230,9 +233,24 @@ func (l *Local) rpc() api.Finding {
 	return f
 }
 
+// portTaken reports that another program answers the clients of a protocol, "dns" or "http".
+func portTaken(protocol, addr string) api.Finding {
+	return api.Finding{
+		Check: protocol,
+		Level: api.LevelFault,
+		Code:  codes.PortTaken,
+		Text:  fmt.Sprintf("serves no %s, because another program has taken %s", strings.ToUpper(protocol), addr),
+		Remedy: fmt.Sprintf(`stop that program, and the agent soon takes the port; `+
+			`or set %s_addr to another address or to "", and restart the agent`, protocol),
+	}
+}
+
 // dns reports the most serious problem of this agent's DNS server, or that it has none.
 func (l *Local) dns() api.Finding {
 	switch {
+	case l.DNSTaken != "":
+		return portTaken("dns", l.DNSTaken)
+
 	case len(l.DNSWaiting) > 0:
 		return api.Finding{
 			Check:  "dns",

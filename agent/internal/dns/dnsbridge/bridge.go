@@ -28,6 +28,9 @@ import (
 type Config struct {
 	Zone   zone.Config      // New sets Self and Serial
 	Server dnsserver.Config // Addr is a value of dns_addr; New sets the functions, keys and signer
+	// AwaitTakenAddr lets Start succeed if another program has the address, which is then taken over
+	// when it is free. It is for the default address.
+	AwaitTakenAddr bool
 	// RTT returns the estimated round-trip times to members, for answers that are ordered by
 	// distance. Times that differ by less than Band count as equal. Nil means that no time is
 	// known.
@@ -198,7 +201,8 @@ func (b *Bridge) zoneForSecondaries() *zone.Zone {
 func (b *Bridge) ready() bool { return !b.unsynced.Load() && (b.cfg.Ready == nil || b.cfg.Ready()) }
 
 // Start builds the first zone and serves it. If the address is in use, the error wraps
-// errno.AddrInUse. After an error, nothing is left running. It must be called at most once.
+// errno.AddrInUse, unless AwaitTakenAddr is set. After an error, nothing is left running. It must be
+// called at most once.
 func (b *Bridge) Start() error {
 	newer := b.update()
 	if err := b.server.Start(); err != nil {

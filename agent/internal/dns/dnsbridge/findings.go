@@ -75,16 +75,6 @@ func examineCopies(cfg config.Replication, s update.Stats, behind []string) []ap
 	return found
 }
 
-// ExamineUnstarted is ExamineCopies for an agent that runs without DNS, because the default address
-// is taken. That is a problem only if other servers expect its zone.
-func ExamineUnstarted(cfg config.Replication) []api.Finding {
-	if cfg.UpdateServer == "" && len(cfg.Transfer) == 0 {
-		return nil
-	}
-	return []api.Finding{warning(codes.DNSDown, "the default DNS address is taken, so other DNS servers get no changes",
-		"set dns_addr to a free address, and restart the agent")}
-}
-
 func warning(code, text, remedy string) api.Finding {
 	return api.Finding{Check: "dns", Level: api.LevelWarn, Code: code, Text: text, Remedy: remedy}
 }

@@ -26,13 +26,3 @@ func TestExamineCopies(t *testing.T) {
 		}
 	}
 }
-
-func TestExamineUnstarted(t *testing.T) {
-	t.Parallel()
-	if got := ExamineUnstarted(config.Replication{}); got != nil {
-		t.Errorf("a second agent on a host gets %v", got)
-	}
-	if got := ExamineUnstarted(config.Replication{UpdateServer: "127.0.0.1"}); len(got) != 1 {
-		t.Errorf("an agent with dns_update_server gets %v", got)
-	}
-}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/gossip/gossip/agent/internal/config"
 	"github.com/gossip/gossip/agent/internal/system/life"
+	"github.com/gossip/gossip/agent/internal/system/ports"
 	"github.com/gossip/gossip/agent/x/errno"
 )
 
@@ -23,6 +24,8 @@ type address struct {
 	text  string // as configured
 	bound string // "" until the server listens on it
 	err   error  // why it does not
+
+	vacancy ports.Vacancy // while another program has it, or has just had it
 }
 
 // listenInterval is the pause between attempts to listen on a missing address.
@@ -62,6 +65,8 @@ func (b *Bridge) listen() error {
 		switch {
 		case isMissing(a.err):
 			b.log.Warn("this host does not have a DNS address; waiting for it", "addr", text)
+		case errno.IsAddrTaken(a.err) && b.cfg.AwaitTakenAddr:
+			b.log.Warn("another program has the default DNS address; waiting for it", "addr", text)
 		case errno.IsAddrTaken(a.err):
 			return fmt.Errorf("cannot serve DNS on %s: the address is taken (%w); "+
 				"choose another with -dns-addr, or disable DNS with -dns-addr=\"\"",
@@ -84,7 +89,7 @@ func (b *Bridge) open(text string) address {
 			b.listening = append(b.listening, addr)
 		}
 	}
-	return address{text, addr, err}
+	return address{text: text, bound: addr, err: err}
 }
 
 // resumeLimit is how long queries at inherited sockets wait for a reliable view. Without the wait, each
@@ -141,6 +146,9 @@ func (b *Bridge) followAddrs() {
 			if was.err == nil && !was.hasMoved() {
 				continue // the address is open, and the host still has it
 			}
+			if b.awaitsOtherProgram(was) && !addrs[i].vacancy.Observe(time.Now(), ports.Taken(was.text)) {
+				continue
+			}
 
 			current := b.open(was.text)
 			addrs[i] = current
@@ -156,6 +164,19 @@ func (b *Bridge) followAddrs() {
 		}
 		b.addrs.Store(&addrs)
 	}
+}
+
+func (b *Bridge) awaitsOtherProgram(a address) bool {
+	return b.cfg.AwaitTakenAddr && errno.IsAddrTaken(a.err)
+}
+
+// TakenAddr returns the default address while the server waits for another program to free it, or "".
+func (b *Bridge) TakenAddr() string {
+	addrs := *b.addrs.Load()
+	if i := slices.IndexFunc(addrs, b.awaitsOtherProgram); i >= 0 {
+		return addrs[i].text
+	}
+	return ""
 }
 
 func (b *Bridge) logAddr(addr string) {
@@ -185,6 +206,8 @@ func (b *Bridge) Waiting() (list []string) {
 	for _, a := range *b.addrs.Load() {
 		if isMissing(a.err) {
 			list = append(list, a.text+" (not an address of this host)")
+		} else if errno.IsAddrTaken(a.err) {
+			list = append(list, a.text+" (taken by another program)")
 		} else if a.err != nil {
 			list = append(list, fmt.Sprintf("%s (%v)", a.text, a.err))
 		}

@@ -60,7 +60,7 @@ func (s *Server) self(q *query) (answer, error) {
 
 	dnsPort := -1 // DNS is off
 	dnsAddrs := []string{}
-	if host, text, err := net.SplitHostPort(s.cfg.DNSAddr); err == nil {
+	if host, text, err := net.SplitHostPort(s.cfg.DNSAddr()); err == nil {
 		dnsPort, _ = strconv.Atoi(text) // SplitHostPort of a listener's address returns a number
 		dnsAddrs = []string{"tcp://" + net.JoinHostPort(host, text), "udp://" + net.JoinHostPort(host, text)}
 	}

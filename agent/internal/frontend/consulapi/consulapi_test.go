@@ -112,7 +112,7 @@ func newFixture(t testing.TB) *fixture {
 	f.sites = others
 	f.backend = b
 	open := func(access.Caller) Backend { return session{b.As(access.Caller{Level: access.Operate})} }
-	f.Server = New(Config{Open: open, DNSAddr: "127.0.0.1:8600", Version: "1", Datacenter: "dc1"})
+	f.Server = New(Config{Open: open, DNSAddr: func() string { return "127.0.0.1:8600" }, Version: "1", Datacenter: "dc1"})
 	f.member("n1", view.StatusAlive, nil)
 	return f
 }

@@ -64,9 +64,9 @@ type Backend interface {
 type Config struct {
 	// Open returns the operations for a client.
 	Open       func(access.Caller) Backend
-	DNSAddr    string // "" without DNS
-	Left       func() // called when a client has made the agent leave; optional
-	Version    string // of this program
+	DNSAddr    func() string // nil, or the result "", means no DNS
+	Left       func()        // called when a client has made the agent leave; optional
+	Version    string        // of this program
 	Datacenter string
 }
 
@@ -82,6 +82,9 @@ type Server struct {
 
 // New returns a Server.
 func New(cfg Config) *Server {
+	if cfg.DNSAddr == nil {
+		cfg.DNSAddr = func() string { return "" }
+	}
 	s := &Server{cfg: cfg, catalog: newCatalog(), encoders: make(chan struct{}, runtime.GOMAXPROCS(0))}
 	s.root = s
 	s.catalog.datacenter = cfg.Datacenter

@@ -72,6 +72,7 @@ const (
 	AgentCrashed      = "agent-crashed"
 	DataUnused        = "data-unused"
 	RestartNeeded     = "restart-needed"
+	PortTaken         = "port-taken"
 	KeyringFile       = "keyring-file"
 	OpenAccess        = "open-access"
 	OpenRPC           = "open-rpc"

@@ -17,6 +17,7 @@ var InStatus = append([]string{
 
 	NotReady, Overloaded, EventsDropped, ChecksSkipped, DiskSlow, FileDamaged, AgentCrashed,
 	DataUnused, RestartNeeded, KeyringFile, OpenAccess, OpenRPC, CredentialFile, CredentialExpires,
+	PortTaken,
 
 	Unfounded, StoreConflict, TwoStores, EntriesDiffer, EntriesUnsaved, StoreProblem, StoreFrozen,
 	HandlerFailing,
