@@ -72,7 +72,7 @@ func (l *Local) Examine(others []Member) []api.Finding {
 			Code:  codes.OpenAccess,
 			Text: "every user of this host can read all entries, publish any service, " +
 				"and put this host into maintenance, without a token",
-			Remedy: "set default_level to read or none, reload the agent, and give tokens to the programs that register services",
+			Remedy: "set default_level to discover, reload the agent, and give tokens to the programs that read entries or register services",
 		})
 	}
 	if l.OpenToUsers {
@@ -81,7 +81,7 @@ func (l *Local) Examine(others []Member) []api.Finding {
 			Level:  api.LevelWarn,
 			Code:   codes.OpenAccess,
 			Text:   "every user of this host can start handlers on all members",
-			Remedy: "set admin_group (Linux), or set default_level to read and use tokens",
+			Remedy: "set admin_group (Linux), or set default_level to discover and use tokens",
 		})
 	}
 

@@ -8,9 +8,11 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/http/httptrace"
 	"net/url"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"github.com/gossip/gossip/agent/internal/access"
 	"github.com/gossip/gossip/agent/internal/registry/definition"
@@ -60,7 +62,16 @@ func requestHTTP(ctx context.Context, c definition.Check, dial Dial) (outcome, P
 	client := newClient(ctx, c, dial, func(p *http.Protocols) { p.SetHTTP1(true) })
 	hops := redirects{check: c}
 	client.CheckRedirect = hops.follow
-	resp, err := client.Do(req)
+	var answered atomic.Bool // the latest request; each redirect is a new one
+	trace := &httptrace.ClientTrace{
+		GetConn:              func(string) { answered.Store(false) },
+		GotFirstResponseByte: func() { answered.Store(true) },
+	}
+	resp, err := client.Do(req.WithContext(httptrace.WithClientTrace(ctx, trace)))
+	if resp == nil && answered.Load() && ctx.Err() == nil { // a refused redirect has a response
+		// The error quotes the answer, so it is as private as a page.
+		return outcome{service.Critical, what + ": the answer is not valid HTTP" + bodyLabel + withoutURL(err).Error()}, Page{}
+	}
 	if err != nil {
 		o := unanswered(ctx, c, what, withoutURL(err))
 		if hops.seen {
@@ -209,8 +220,8 @@ func probeGRPC(ctx context.Context, c definition.Check) outcome {
 		header = resp.Header
 	}
 	if code := header.Get("Grpc-Status"); resp.StatusCode != http.StatusOK || code != "0" {
-		output := fmt.Sprintf("%s: %s, gRPC status %q %s", what, resp.Status, code, header.Get("Grpc-Message"))
-		return outcome{service.Critical, output}
+		output := fmt.Sprintf("%s: %s, gRPC status %q", what, resp.Status, code)
+		return outcome{service.Critical, output + bodyLabel + header.Get("Grpc-Message")}
 	}
 	state := grpcState(body)
 	if state != "SERVING" {

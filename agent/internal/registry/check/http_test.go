@@ -171,7 +171,7 @@ func TestGRPC(t *testing.T) {
 		{definition.Check{GRPC: plain + "/down"}, service.Critical, "NOT_SERVING"},
 		{definition.Check{GRPC: plain + "/empty"}, service.Critical, "UNKNOWN"},
 		{definition.Check{GRPC: plain + "/html"}, service.Critical, "not an answer of the health service"},
-		{definition.Check{GRPC: plain + "/other"}, service.Critical, `gRPC status "5" unknown service`},
+		{definition.Check{GRPC: plain + "/other"}, service.Critical, `gRPC status "5" Output: unknown service`},
 		{definition.Check{GRPC: secure, GRPCUseTLS: true, TLSSkipVerify: true}, service.Passing, "SERVING"},
 		{definition.Check{GRPC: http1.Listener.Addr().String()}, service.Critical, ""},
 		{definition.Check{GRPC: loopback.Addr(t)}, service.Critical, errno.ConnRefused.Error()},

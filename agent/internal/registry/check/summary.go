@@ -14,7 +14,7 @@ import (
 // an HTML page, whose markup would fill a short text before the page names the cause.
 
 const (
-	// bodyLabel is between the status and the body in the output of an HTTP check.
+	// bodyLabel is between the status and the body in the output of an HTTP or gRPC check.
 	bodyLabel = " Output: "
 	// maxPageText is how many bytes of a page's text are kept. A stack trace often follows them.
 	maxPageText = 160
@@ -55,7 +55,7 @@ func Public(checkType, output string) string {
 	switch {
 	case checkType == definition.TypeScript && output != "" && output != forbiddenOutput:
 		return hiddenScriptOutput
-	case checkType == definition.TypeHTTP:
+	case checkType == definition.TypeHTTP, checkType == definition.TypeGRPC:
 		// Without a body, the label has lost its last space.
 		status, _, _ := strings.Cut(output, strings.TrimSuffix(bodyLabel, " "))
 		return status

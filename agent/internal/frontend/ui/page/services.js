@@ -167,7 +167,7 @@ function checkReader() {
     if (!value) return {checks: [], unchecked: error && `Single checks are not shown: ${error}`};
     // The row already has the output of the first of the worst checks, but no page or output of a script.
     const failing = checksOf(value, id).filter(c => c.status !== 'passing');
-    const inRow = failing.find(c => ['http', 'script'].includes(c.type)
+    const inRow = failing.find(c => ['http', 'grpc', 'script'].includes(c.type)
       ? output === `${c.name}: ${c.output}` : output?.startsWith(`${c.name}: `));
     const checks = checksOf(value, id).map(c => failing.includes(c) && c !== inRow ? c : {...c, output: ''});
     return {checks, unchecked: checks.length === 0 ? 'No health check' : undefined};
