@@ -30,7 +30,7 @@ const (
 	maxAskedMembers = 16
 	// The pause between two questions to a member doubles while they confirm nothing.
 	firstCopyPause = time.Millisecond
-	maxCopyPause   = 50 * time.Millisecond
+	maxCopyPause   = 20 * time.Millisecond
 )
 
 // copies has the writes that wait for a copy. Safe for concurrent use.
