@@ -424,7 +424,20 @@ type QueryRecord struct {
 	Type    string
 	From    string
 	Payload []byte
+	// Outcome is the result of the member's handlers, in a record of type QueryRecordSilent. It is
+	// empty if the member has no handler, does not answer, or has not finished.
+	Outcome QueryOutcome `codec:",omitempty" json:",omitempty"`
 }
+
+// QueryOutcome is the result of the handlers of a member that has not responded to a query.
+type QueryOutcome string
+
+// The values of QueryOutcome.
+const (
+	QuerySucceeded  QueryOutcome = "succeeded"  // at least one handler has succeeded
+	QueryFailed     QueryOutcome = "failed"     // a handler has failed or was dropped, and none has succeeded
+	QueryUnreported QueryOutcome = "unreported" // the member runs Serf, which reports no results
+)
 
 // Stats are the agent's statistics by section and key.
 type Stats map[string]map[string]string

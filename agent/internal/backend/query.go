@@ -81,10 +81,29 @@ func (b *Backend) askReasons(ctx context.Context, id receipt.ID, members []*view
 		if err == nil {
 			r, err = receipt.Decode(reply.Body)
 		}
-		records[i] = api.QueryRecord{Type: api.QueryRecordSilent, From: m.Name, Payload: []byte(silenceReason(r, err))}
+		records[i] = api.QueryRecord{
+			Type:    api.QueryRecordSilent,
+			From:    m.Name,
+			Payload: []byte(silenceReason(r, err)),
+			Outcome: silenceOutcome(r, err),
+		}
 		return true
 	})
 	return records
+}
+
+// silenceOutcome is silenceReason for programs.
+func silenceOutcome(r api.EventReceipt, err error) api.QueryOutcome {
+	succeeded := func(h api.HandlerRun) bool { return h.State == api.HandlerOK }
+	switch {
+	case peer.Unsupported(err):
+		return api.QueryUnreported
+	case slices.ContainsFunc(r.Handlers, succeeded):
+		return api.QuerySucceeded
+	case r.Status == api.ReceiptFailed:
+		return api.QueryFailed
+	}
+	return ""
 }
 
 // silenceReason returns why a member has not responded to a query. r is the member's receipt of

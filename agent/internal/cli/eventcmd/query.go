@@ -30,10 +30,11 @@ func Query() *cli.Command {
 		Synopsis: "Send a query to the members and show the answers",
 		Help: `Send a query to all members, or only to those that match the filters. Show their acknowledgements
 and responses. The command ends when all members have answered, or after -timeout. For each member
-without a response, it prints the reason on standard error.
+without a response, it prints the reason on standard error. The exit code is 1 if a handler has
+failed and none has succeeded, unless a member that runs Serf was asked.
 
-As in Serf, the expression of -tag may match any part of a value: role=web also selects webproxy.
-For the whole value, write 'role=^web$'.`,
+As in Serf, the expression of -tag may match any part of a value: dc=us selects us-east. If members
+have both role=web and role=webproxy, the command refuses role=web. Write 'role=^web$' or 'role=web.*'.`,
 		Setup: func(c *cli.Env, fs *flag.FlagSet) cli.Action {
 			r := c.RequestFlags(fs)
 			var nodes cli.StringList
@@ -93,7 +94,7 @@ type queryResult struct {
 }
 
 // runQuery sends a query and prints the answers: text as they arrive, or JSON at the end. It lists the
-// members first, to know which answers to expect, and to warn about mistakes in the filters.
+// members first, to know which answers to expect, and to find mistakes in the filters.
 func runQuery(ctx context.Context, c *cli.Env, cl *client.Client, req api.QueryRequest, form cli.Format) error {
 	members, err := lookup.ListMembers(ctx, cl)
 	if err != nil {
@@ -101,10 +102,10 @@ func runQuery(ctx context.Context, c *cli.Env, cl *client.Client, req api.QueryR
 	}
 	req.FilterNodes = splitNodes(req.FilterNodes, lookup.MemberNames(members))
 	waiting := expectAnswers(members, req, api.QueryRecordAck, api.QueryRecordResponse)
-	noteUnasked(c, members, req)
-	for _, text := range partialMatches(members, req) {
-		c.Warnf("%s", text)
+	if err := checkTagFilters(members, req); err != nil {
+		return err
 	}
+	noteUnasked(c, members, req)
 
 	stream, err := cl.Query(ctx, req)
 	if err != nil {
@@ -121,6 +122,7 @@ func runQuery(ctx context.Context, c *cli.Env, cl *client.Client, req api.QueryR
 
 	result := queryResult{Acks: []string{}, Responses: map[string]string{}, Reasons: map[string]string{}}
 	responses := 0
+	outcomes := map[api.QueryOutcome]bool{}
 	err = forEachAnswer(ctx, stream, waiting, func(r api.QueryRecord) error {
 		switch r.Type {
 		case api.QueryRecordAck:
@@ -128,8 +130,10 @@ func runQuery(ctx context.Context, c *cli.Env, cl *client.Client, req api.QueryR
 			return progressf("Ack from '%s'\n", output.Clean(r.From))
 		case api.QueryRecordSilent:
 			result.Reasons[r.From] = string(r.Payload)
+			outcomes[r.Outcome] = true
 			return nil
 		}
+		outcomes[api.QuerySucceeded] = true
 		result.Responses[r.From] = string(r.Payload)
 		responses++
 		return progressf("Response from '%s': %s\n", output.Clean(r.From), strings.TrimSuffix(string(r.Payload), "\n"))
@@ -140,14 +144,27 @@ func runQuery(ctx context.Context, c *cli.Env, cl *client.Client, req api.QueryR
 
 	if form == cli.FormatJSON {
 		slices.Sort(result.Acks)
-		return c.PrintJSON(result)
+		err = c.PrintJSON(result)
+	} else {
+		fmt.Fprint(c.Stderr, reasonsText(result.Reasons))
+		text := fmt.Sprintf("Total Responses: %d\n", responses)
+		if req.RequestAck {
+			text = fmt.Sprintf("Total Acks: %d\n", len(result.Acks)) + text
+		}
+		err = c.Printf("%s", text)
 	}
-	fmt.Fprint(c.Stderr, reasonsText(result.Reasons))
-	text := fmt.Sprintf("Total Responses: %d\n", responses)
-	if req.RequestAck {
-		text = fmt.Sprintf("Total Acks: %d\n", len(result.Acks)) + text
+
+	if err == nil && failedEverywhere(outcomes) {
+		return fmt.Errorf("no handler of the query %q has succeeded", req.Name)
 	}
-	return c.Printf("%s", text)
+	return err
+}
+
+// failedEverywhere reports whether a handler has failed, and none has succeeded. One success is
+// enough, because a query may search for the one member that has something. A member that runs Serf
+// may have succeeded without a response.
+func failedEverywhere(outcomes map[api.QueryOutcome]bool) bool {
+	return outcomes[api.QueryFailed] && !outcomes[api.QuerySucceeded] && !outcomes[api.QueryUnreported]
 }
 
 // splitNodes splits lists such as a,b. The name of a member stays whole, even if it has a comma.
@@ -204,38 +221,6 @@ func someNames(names []string) string {
 		text += fmt.Sprintf(" and %d more", len(names)-most)
 	}
 	return text
-}
-
-// partialMatches returns a warning for each -tag that selects live members although it matches only
-// a part of their value, as role=web does for webproxy. If the expression has ^ or $, that is
-// intended.
-func partialMatches(members []api.Member, req api.QueryRequest) (warnings []string) {
-	for _, tag := range slices.Sorted(maps.Keys(req.FilterTags)) {
-		expr := req.FilterTags[tag]
-		whole, err := regexp.Compile("^(?:" + expr + ")$")
-		if err != nil || strings.HasPrefix(expr, "^") || strings.HasSuffix(expr, "$") {
-			continue
-		}
-
-		values := map[string]bool{}
-		for _, m := range members {
-			value := m.Tags[tag]
-			if m.Status == api.StatusAlive && !whole.MatchString(value) && req.Selects(m.Name, m.Tags) {
-				values[value] = true
-			}
-		}
-
-		if strings.Contains(expr, "|") {
-			expr = "(" + expr + ")" // so that the suggested ^ and $ apply to all alternatives
-		}
-		if len(values) > 0 {
-			examples := someNames(slices.Collect(maps.Keys(values)))
-			warnings = append(warnings, fmt.Sprintf(
-				"-tag %s=%s also selects members with the value %s; for whole values, write -tag '%s=^%s$'",
-				tag, req.FilterTags[tag], examples, tag, expr))
-		}
-	}
-	return warnings
 }
 
 // forEachAnswer calls f for each ack and response, until all expected ones have arrived or the

@@ -8,20 +8,66 @@ import (
 	"github.com/gossip/gossip/agent/api"
 )
 
-func TestPartialMatches(t *testing.T) {
+func TestCheckTagFilters(t *testing.T) {
 	t.Parallel()
-	members := []api.Member{
-		{Name: "a", Status: api.StatusAlive, Tags: map[string]string{"role": "web"}},
-		{Name: "b", Status: api.StatusAlive, Tags: map[string]string{"role": "webproxy"}},
-		{Name: "c", Status: api.StatusFailed, Tags: map[string]string{"role": "db2"}},
-	}
-	for expr, want := range map[string]string{
-		"web": "'webproxy'; for whole values, write -tag 'role=^web$'", "db|web": "'role=^(db|web)$'", "": "'web', 'webproxy'",
-		"^web": "", "web.*": "", "db": "",
+	var members []api.Member
+	for status, roles := range map[string]string{
+		api.StatusAlive:  "web webproxy db mail2 cache2 us-east v1.2 v1.20",
+		api.StatusFailed: "db2 mail",
+		api.StatusLeft:   "cache",
 	} {
-		got := strings.Join(partialMatches(members, api.QueryRequest{FilterTags: map[string]string{"role": expr}}), "\n")
-		if (got == "") != (want == "") || !strings.Contains(got, want) {
-			t.Errorf("%q: got %q, want %q", expr, got, want)
+		for role := range strings.FieldsSeq(roles) {
+			members = append(members, api.Member{Name: role, Status: status, Tags: map[string]string{"role": role}})
+		}
+	}
+
+	for _, tt := range []struct{ expr, nodes, refusal string }{
+		{"web", "", "'webproxy'; write -tag 'role=^web$' to leave them out, or -tag 'role=web.*'"},
+		{"web", "webproxy", "'webproxy'"},
+		{"db|web", "", "'webproxy'; write -tag 'role=^(db|web)$'"},
+		{"v1.2", "", "'v1.20'"},
+		{"mail", "", "'mail2'"}, // the member with the whole value has failed
+		{"", "", "'web', 'webproxy'"},
+
+		{"us", "", ""},
+		{"us|db", "", ""},
+		{"web", "web", ""},
+		{"web|webproxy", "", ""},
+		{"web|proxy", "", ""},
+		{"^web", "", ""},
+		{"^web$", "", ""},
+		{"web.*", "", ""},
+		{"db", "", ""},    // the member with the longer value has failed
+		{"cache", "", ""}, // the member with the whole value has left
+	} {
+		req := api.QueryRequest{FilterTags: map[string]string{"role": tt.expr}, FilterNodes: strings.Fields(tt.nodes)}
+		err := checkTagFilters(members, req)
+		if (err == nil) != (tt.refusal == "") || !strings.Contains(fmt.Sprint(err), tt.refusal) {
+			t.Errorf("%q on %q: got %v, want %q", tt.expr, tt.nodes, err, tt.refusal)
+		}
+	}
+}
+
+func TestFailedEverywhere(t *testing.T) {
+	t.Parallel()
+	const noHandler = api.QueryOutcome("")
+	for _, tt := range []struct {
+		outcomes []api.QueryOutcome
+		want     bool
+	}{
+		{[]api.QueryOutcome{api.QueryFailed}, true},
+		{[]api.QueryOutcome{api.QueryFailed, noHandler}, true},
+		{[]api.QueryOutcome{api.QueryFailed, api.QuerySucceeded}, false},
+		{[]api.QueryOutcome{api.QueryFailed, api.QueryUnreported}, false},
+		{[]api.QueryOutcome{noHandler}, false},
+		{nil, false},
+	} {
+		seen := map[api.QueryOutcome]bool{}
+		for _, outcome := range tt.outcomes {
+			seen[outcome] = true
+		}
+		if got := failedEverywhere(seen); got != tt.want {
+			t.Errorf("%q: got %t", tt.outcomes, got)
 		}
 	}
 }
