@@ -28,9 +28,10 @@ type Status struct {
 	Problems   []string `json:",omitempty"`
 	Conflict   string   `json:",omitempty"`
 
-	// DNS and Open are not about the store. The backend adds them, so that 'gossip status' needs no
-	// further request to each member.
-	DNS []api.Finding `json:",omitempty"`
+	// The other fields are not about the store. The backend adds them, so that 'gossip status' needs
+	// no further request to each member.
+	DNS           []api.Finding `json:",omitempty"`
+	BlockedEvents int           `json:",omitzero"`
 	// Open means that it accepts changes without a token. 0.10.0 requires the field also if it is false.
 	Open bool
 }

@@ -70,6 +70,8 @@ func (l *List) addStores(s Stores, own []api.Finding) {
 		case "handlers":
 			key := stores.Members[members[0]].FailingKey
 			l.Add("the handler of "+cmp.Or(phrase.Service(key), key)+" fails", key, f)
+		case "events":
+			l.addAbout(members, "has a handler that blocks events", "have handlers that block events", f)
 		case "dns":
 			l.addAbout(members, "has a problem with another DNS server", "have problems with other DNS servers", f)
 		default:

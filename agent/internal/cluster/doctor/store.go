@@ -27,8 +27,8 @@ type Stores struct {
 	TCPFails bool
 }
 
-// Examine returns the findings about the store of a member, and those about DNS that came with its
-// answer. The other checks explain a member that does not answer.
+// Examine returns the findings about the store of a member, and those about events and DNS that came
+// with its answer. The other checks explain a member that does not answer.
 func (s Stores) Examine(name string) []api.Finding {
 	m := s.Members[name]
 	var found []api.Finding
@@ -88,6 +88,14 @@ func (s Stores) Examine(name string) []api.Finding {
 		}
 		add(checkHandlers, api.LevelFault, codes.HandlerFailing, text,
 			"run `sudo gossip kv status KEY` for their output; "+remedy)
+	}
+
+	// A long job is no fault. The text names neither script nor event, which not each reader may see.
+	if m.BlockedEvents > 0 {
+		add("events", api.LevelWarn, codes.EventsBlocked,
+			"an event handler has run for over a minute, and later events wait for it",
+			"the log of that agent names the slow script; end it if it hangs, and set handler_timeout; "+
+				"add parallel to the filter of a long job")
 	}
 
 	// Commands print the level unescaped, so it is not copied from another member.

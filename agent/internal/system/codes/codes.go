@@ -66,6 +66,7 @@ const (
 	NotReady          = "not-ready"
 	Overloaded        = "overloaded"
 	EventsDropped     = "events-dropped"
+	EventsBlocked     = "events-blocked"
 	ChecksSkipped     = "checks-skipped"
 	DiskSlow          = "disk-slow"
 	FileDamaged       = "file-damaged"

@@ -20,7 +20,7 @@ var InStatus = append([]string{
 	PortTaken,
 
 	Unfounded, StoreConflict, TwoStores, EntriesDiffer, EntriesUnsaved, StoreProblem, StoreFrozen,
-	HandlerFailing,
+	HandlerFailing, EventsBlocked,
 
 	SiteDown, GatewayProblem, SiteAddresses, SiteTokenless, FailedOver, FailoverRule,
 
