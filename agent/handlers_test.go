@@ -104,3 +104,79 @@ func TestStatusReportsBlockedEvents(t *testing.T) {
 		f.expectStarted("after the handler has ended", "1s:d")
 	})
 }
+
+func TestStopRunsTheQueueAndSavesTheRest(t *testing.T) {
+	withHandling(t, func(f *handling) {
+		f.boot("user:purge=4s")
+		f.send("purge", "a", "b", "c", "d", "e")
+		f.Nth(1).FinishEvents(10 * time.Second)
+		f.send("purge", "f")
+		for f.Nth(1).EventsBusy() {
+			f.Must(f.Nth(1).Ready())
+			time.Sleep(100 * time.Millisecond)
+		}
+		f.Stop(inmemory.Name(1))
+		f.expectStarted("within the limit", "4s:a 4s:b 4s:c")
+
+		f.send("purge", "g")
+		f.boot("user:purge=4s")
+		f.expectStarted("after the restart", "4s:d 4s:e 4s:f 4s:g")
+		f.Stop(inmemory.Name(1))
+		f.boot("user:purge=4s")
+		f.expectStarted("after another restart", "")
+	})
+}
+
+func TestStopRunsHeldEvents(t *testing.T) {
+	withHandling(t, func(f *handling) {
+		f.boot("user:purge=1s")
+		f.Must(f.Nth(1).UserEvent("purge", []byte("a"), true))
+		f.Must(f.Nth(1).UserEvent("purge", []byte("b"), true))
+		time.Sleep(10 * time.Millisecond)
+		f.expectStarted("while they are held", "")
+
+		f.Nth(1).FinishEvents(10 * time.Second)
+		for f.Nth(1).EventsBusy() {
+			time.Sleep(100 * time.Millisecond)
+		}
+		f.expectStarted("before the stop", "1s:a 1s:b")
+	})
+}
+
+func TestEventsOfTheLastRun(t *testing.T) {
+	handlers := []string{"user:purge=3s", "user:purge=1s"}
+	for name, tt := range map[string]struct {
+		beforeStop func(*handling)
+		handlers   []string // of the next run
+		want       string
+	}{
+		"no handler runs twice": {handlers: handlers, want: "1s:a 3s:b 1s:b"},
+		"a handler is replaced": {handlers: []string{"user:purge=3s", "user:purge=2s"}, want: "3s:b"},
+		"the agent leaves at each stop": {
+			beforeStop: func(f *handling) { f.Must(f.Nth(1).Leave(f.T.Context())) },
+			handlers:   handlers,
+			want:       "1s:a 3s:b 1s:b",
+		},
+		"an operator removes the host": {
+			beforeStop: func(f *handling) {
+				f.Must(f.Nth(1).Client().Leave(f.T.Context()))
+				<-f.Nth(1).Done()
+			},
+			handlers: handlers,
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withHandling(t, func(f *handling) {
+				f.boot(handlers...)
+				f.send("purge", "a", "b")
+				if tt.beforeStop != nil {
+					tt.beforeStop(f)
+				}
+				f.Stop(inmemory.Name(1))
+				f.expectStarted("before the stop", "3s:a")
+				f.boot(tt.handlers...)
+				f.expectStarted("after the restart", tt.want)
+			})
+		})
+	}
+}

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"time"
+
+	"github.com/gossip/gossip/agent/internal/event/handler"
 )
 
 // handlerGrace is how long a stop waits for event handlers, so that the log has the results of quick
@@ -23,10 +25,38 @@ func (a *Agent) Stop(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// HandlersBusy reports whether a handler runs, or an event waits for one.
-func (a *Agent) HandlersBusy() bool {
-	stats := a.handlers.Stats()
-	return stats.Running+stats.Waiting > 0 || a.runningScripts.Load() > 0
+// FinishEvents prepares for Stop. It queues the events that coalescing holds, and lets no event handler
+// start later than limit from now. The agent keeps serving, so wait while EventsBusy. Stop saves the
+// remaining user events for the next start.
+func (a *Agent) FinishEvents(limit time.Duration) {
+	a.pipeline.Flush()
+	endStarts := time.AfterFunc(limit, a.handlers.EndStarts)
+	context.AfterFunc(a.life, func() { endStarts.Stop() })
+}
+
+// EventsBusy reports whether an event handler runs, or will start for a queued event.
+func (a *Agent) EventsBusy() bool { return a.handlers.Busy() }
+
+// HandlersBusy is EventsBusy, and also reports an entry handler that runs.
+func (a *Agent) HandlersBusy() bool { return a.EventsBusy() || a.runningScripts.Load() > 0 }
+
+// saveEvents saves the events that a stop leaves.
+func (a *Agent) saveEvents(events []handler.Unstarted) error {
+	switch {
+	case a.dataDir == "":
+		return errors.New("the agent has no data folder")
+	case a.removed.Load(): // its next start may be in another cluster
+		return errors.New("the host has left its cluster")
+	}
+	return handler.SaveQueue(a.dataDir, events)
+}
+
+// takeSavedEvents returns what saveEvents has saved in the last run.
+func (a *Agent) takeSavedEvents() ([]handler.Unstarted, error) {
+	if a.dataDir == "" {
+		return nil, nil
+	}
+	return handler.TakeQueue(a.dataDir, a.log)
 }
 
 // Done is closed when the agent should be stopped: after a leave over RPC, a lost vote about its
@@ -41,6 +71,14 @@ func (a *Agent) Err() error {
 	default:
 		return nil
 	}
+}
+
+// quitForFrontend is quit after a listener has failed, or with nil after 'gossip leave'.
+func (a *Agent) quitForFrontend(reason error) {
+	if reason == nil {
+		a.removed.Store(true)
+	}
+	a.quit(reason)
 }
 
 // quit closes Done. Only the first reason is kept.

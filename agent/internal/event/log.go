@@ -120,6 +120,9 @@ type Cursor struct {
 	Filter func(Event) Event
 }
 
+// Position returns the value of Log.Appended at which the cursor has nothing more to read.
+func (c *Cursor) Position() uint64 { return c.next }
+
 // Past returns the latest user events before the position of the cursor, oldest first. Filter applies.
 func (c *Cursor) Past() (list []Arrival) {
 	c.log.mu.Lock()

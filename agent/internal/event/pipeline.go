@@ -88,6 +88,13 @@ func (p *Pipeline) pass(e Event) {
 	}
 }
 
+// Flush passes all held events to the log now.
+func (p *Pipeline) Flush() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.append(p.held.FlushAll())
+}
+
 // Stop passes all held events to the log. It does not close the log. It may be called more than
 // once.
 func (p *Pipeline) Stop() {

@@ -39,6 +39,9 @@ const (
 	// handlerWait is how long a stop by a service manager waits for handlers. TimeoutStopSec of the
 	// unit and osservice.StopTimeout must also cover a leave and stopTimeout.
 	handlerWait = 20 * time.Second
+	// shortHandlerWait is that wait under other supervisors. Docker kills the agent after 10 s, and the
+	// agent must leave and save its queue before that.
+	shortHandlerWait = 6 * time.Second
 )
 
 const checkHelp = "list the files and all errors of the configuration, and exit; the exit code is 1 if it is invalid"

@@ -20,9 +20,11 @@ func (p *process) prepareStop(ctx context.Context, sig os.Signal) error {
 	if p.service != nil {
 		p.prepareServiceStop(ctx, sig)
 	}
-	// Other supervisors may kill the agent before the wait ends, so that it could not leave.
 	if p.service != nil || p.Getenv("NOTIFY_SOCKET") != "" {
-		p.awaitHandlers(ctx)
+		p.awaitHandlers(ctx, handlerWait, p.agent.HandlersBusy)
+	} else {
+		// An entry handler runs again after the next start, so the short wait is only for events.
+		p.awaitHandlers(ctx, shortHandlerWait, p.agent.EventsBusy)
 	}
 	if !leaveCluster {
 		return nil
@@ -30,18 +32,18 @@ func (p *process) prepareStop(ctx context.Context, sig os.Signal) error {
 	return p.leave(ctx)
 }
 
-// awaitHandlers waits up to handlerWait for the running handlers. The whole agent keeps running
-// meanwhile, because handlers may use it. A second signal, other than SIGHUP, ends the wait.
-func (p *process) awaitHandlers(ctx context.Context) {
-	if !p.agent.HandlersBusy() {
-		return
-	}
-
-	p.printStatus("Waiting up to %v for handlers...", handlerWait)
-	ctx, cancel := context.WithTimeout(ctx, handlerWait)
+// awaitHandlers waits up to limit while handlers are busy. Event handlers start only in the first half
+// of that time, so that the last one can end. The whole agent keeps running meanwhile, because
+// handlers and clients use it. A second signal, other than SIGHUP, ends the wait.
+func (p *process) awaitHandlers(ctx context.Context, limit time.Duration, busy func() bool) {
+	p.agent.FinishEvents(limit / 2)
+	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 
-	for p.agent.HandlersBusy() {
+	for polls := 0; busy(); polls++ {
+		if polls == 1 { // the first pause is also needed to find that an event has no handler
+			p.printStatus("Waiting up to %v for handlers...", limit)
+		}
 		select {
 		case <-ctx.Done():
 			return

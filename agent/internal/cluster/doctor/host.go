@@ -85,7 +85,8 @@ var irreplaceable = map[string]struct{ text, remedy string }{
 		"the services and checks that were registered at run time are lost",
 		"register them again, and check maintenance and drains with `gossip service ls`",
 	},
-	"tag-changes.json": {"the tags that were changed at run time are lost", "set them again with `sudo gossip tags`"},
+	"queued-events.json": {"the events that waited for handlers at the last stop have not run", "send them again"},
+	"tag-changes.json":   {"the tags that were changed at run time are lost", "set them again with `sudo gossip tags`"},
 }
 
 func (h Host) lostAddress() api.Finding {
