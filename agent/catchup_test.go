@@ -15,6 +15,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/host"
 	"github.com/gossip/gossip/agent/internal/registry/definition"
 	"github.com/gossip/gossip/agent/internal/simulation/clustertest"
+	"github.com/gossip/gossip/agent/internal/simulation/harness"
 	"github.com/gossip/gossip/agent/internal/simulation/inmemory"
 	"github.com/gossip/gossip/agent/internal/view"
 	"github.com/gossip/gossip/agent/service"
@@ -297,6 +298,7 @@ func TestReloadTurnsAwaitEntryHandlersOn(t *testing.T) {
 		cfg := agent.DefaultConfig()
 		cfg.NodeName, cfg.DataDir, cfg.LogLevel = inmemory.Name(1), f.dir, "ERR"
 		cfg.RetryJoin, cfg.EventHandlers = []string{inmemory.Addr(0).String()}, []string{"entry:release/=./deploy"}
+		cfg.AwaitEntryHandlersSet = true // as false
 		f.Agents[cfg.NodeName] = clustertest.StartAgent(t, f.Net, inmemory.Addr(1), cfg, host.Host{Shell: f.handle})
 		f.Must(f.Register(1, `{"name": "web", "check": {"ttl": "1000h", "status": "passing"}}`))
 		cfg.AwaitEntryHandlers = true
@@ -307,5 +309,138 @@ func TestReloadTurnsAwaitEntryHandlersOn(t *testing.T) {
 		if !f.Nth(1).Parts().CatchUp.HeldAtStart() {
 			t.Error("the host has started with its traffic")
 		}
+	})
+}
+
+// bootByDefault starts host 1 without await_entry_handlers. Its check always passes.
+func (f *awaiting) bootByDefault(change func(*agent.Config)) {
+	cfg := agent.DefaultConfig()
+	cfg.NodeName, cfg.DataDir, cfg.LogLevel = inmemory.Name(1), f.dir, "ERR"
+	cfg.RetryJoin, cfg.RetryInterval = []string{inmemory.Addr(0).String()}, time.Second
+	cfg.EventHandlers = []string{"entry:release/=./deploy"}
+	web, err := definition.ServiceFromObject(map[string]any{"name": "web", "check": map[string]any{"tcp": "80", "interval": "2s"}}, true)
+	f.Must(err)
+	cfg.Services = append(cfg.Services, web)
+	if change != nil {
+		change(&cfg)
+	}
+
+	passing := func(string) service.Status { return service.Passing }
+	on := host.Host{Shell: f.handle, Check: passing}
+	f.Agents[cfg.NodeName] = clustertest.StartAgent(f.T, f.Net, inmemory.Addr(1), cfg, on)
+}
+
+// expectHold checks that host 1 is out of traffic from now on, and gets it between two times.
+func (f *awaiting) expectHold(when string, atLeast, atMost time.Duration) {
+	f.T.Helper()
+	began := time.Now()
+	harness.Within(f.T, atMost, 10*time.Millisecond, harness.That(when+", the service passes", func() bool {
+		return f.Nth(1).Parts().Services.Status("web") == service.Passing
+	}))
+	if took := time.Since(began); took < atLeast {
+		f.T.Errorf("%s: the service passes after %v, want at least %v", when, took, atLeast)
+	}
+}
+
+// expectTraffic checks that host 1 passes for the next ten seconds.
+func (f *awaiting) expectTraffic(when string) {
+	f.T.Helper()
+	for range 1000 {
+		if got := f.Nth(1).Parts().Services.Status("web"); got != service.Passing {
+			f.T.Fatalf("%s: the service is %s", when, got)
+		}
+		time.Sleep(10 * time.Millisecond)
+	}
+}
+
+func TestNewHostWaitsForFirstAttempts(t *testing.T) {
+	const oneRun = 4500 * time.Millisecond
+	for name, tt := range map[string]struct {
+		prepare         func(*awaiting)
+		change          func(*agent.Config)
+		atLeast, atMost time.Duration
+	}{
+		"a good entry": {atLeast: oneRun, atMost: 2 * oneRun},
+		"a bad entry": {
+			prepare: func(f *awaiting) { f.Write(inmemory.Name(0), "release/web", "bad") },
+			atLeast: oneRun, atMost: 2 * oneRun,
+		},
+		"an entry that changes faster than its handler runs": {
+			prepare: func(f *awaiting) {
+				writer := f.Nth(0).Parts().Session
+				go func() {
+					for i := range 30 {
+						change := api.KVWrite{Key: "release/web", Value: fmt.Append(nil, i)}
+						_, _ = writer.KVWrite(f.T.Context(), api.KVWriteRequest{Writes: []api.KVWrite{change}}) // fails after the stop
+						time.Sleep(time.Second)
+					}
+				}()
+			},
+			atLeast: oneRun, atMost: 2 * oneRun,
+		},
+		"slow handlers": {
+			prepare: func(f *awaiting) {
+				for i := range 40 {
+					f.Write(inmemory.Name(0), fmt.Sprint("release/", i), "v1")
+				}
+			},
+			atLeast: 2 * time.Minute, atMost: 2*time.Minute + oneRun,
+		},
+		"no other member answers": {
+			prepare: func(f *awaiting) { f.Stop(inmemory.Name(0)) },
+			atMost:  2*time.Minute + oneRun,
+		},
+		"the setting is false": {change: func(c *agent.Config) { c.AwaitEntryHandlersSet = true }, atMost: 3 * time.Second},
+		"no data folder":       {change: func(c *agent.Config) { c.DataDir = "" }, atMost: 3 * time.Second},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withAwaiting(t, func(f *awaiting) {
+				if tt.prepare != nil {
+					tt.prepare(f)
+				}
+				f.bootByDefault(tt.change)
+				f.expectHold("after the start", tt.atLeast, tt.atMost)
+				f.expectTraffic("after the wait")
+			})
+		})
+	}
+}
+
+func TestReturningHostWaitsOnlyForMissedEntries(t *testing.T) {
+	withAwaiting(t, func(f *awaiting) {
+		stop := func(down time.Duration, missed string) {
+			time.Sleep(time.Minute)
+			f.Stop(inmemory.Name(1))
+			if missed != "" {
+				f.Write(inmemory.Name(0), "release/web", missed)
+			}
+			time.Sleep(down)
+		}
+
+		// Like 0.10.0, this run leaves no record of when it took traffic.
+		f.bootByDefault(func(c *agent.Config) { c.AwaitEntryHandlersSet = true })
+		stop(time.Second, "v2")
+		f.bootByDefault(nil)
+		f.expectTraffic("after an upgrade")
+
+		stop(time.Second, "v3")
+		f.bootByDefault(nil)
+		f.expectTraffic("after a restart")
+
+		stop(time.Minute, "")
+		f.bootByDefault(nil)
+		f.expectTraffic("after an absence without a change")
+
+		stop(time.Minute, "v4")
+		f.bootByDefault(nil)
+		time.Sleep(time.Second)
+		f.expectHold("after an absence with a change", 3*time.Second, 10*time.Second)
+
+		stop(time.Minute, "v5")
+		f.bootByDefault(nil)
+		time.Sleep(2 * time.Second)
+		f.Stop(inmemory.Name(1))
+		f.bootByDefault(nil)
+		f.expectHold("after a restart during the wait", 4*time.Second, 10*time.Second)
 	})
 }

@@ -108,8 +108,8 @@ func (a *Agent) Reload(cfg Config) (Config, error) {
 	a.handlers.Replace(eventSpecs)
 	a.followInstalls(entrySpecs)
 	a.kv.SetHandlers(entrySpecs)
-	if next.AwaitEntryHandlers && !a.awaitsHandlers {
-		// This reload turns await_entry_handlers on. With that setting, the next start must know
+	if a.awaitsEntryHandlers(next) && !a.awaitsHandlers {
+		// This reload turns the wait for entry handlers on. The next start must then know
 		// how long the agent was away, and MarkCaughtUp keeps the record for that.
 		a.awaitsHandlers = true
 		a.life.Go(func() { a.kv.MarkCaughtUp(a.life) })

@@ -10,6 +10,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/cluster/peer"
 	"github.com/gossip/gossip/agent/internal/dns/dnsbridge"
 	"github.com/gossip/gossip/agent/internal/entries"
+	"github.com/gossip/gossip/agent/internal/event/handler"
 	"github.com/gossip/gossip/agent/internal/registry"
 	"github.com/gossip/gossip/agent/internal/registry/check"
 	"github.com/gossip/gossip/agent/internal/update"
@@ -67,9 +68,9 @@ func (a *Agent) startServices() {
 	awaitInstalls := a.holdUninstalled(a.cfg, registryCfg.Before)
 	defer awaitInstalls()
 
-	// With await_entry_handlers, a host that was away holds all services until it has caught up:
-	// its entry handlers must first apply the changes that it has missed.
-	a.awaitsHandlers = a.cfg.AwaitEntryHandlers
+	// A host that is new or was away holds all services until it has caught up: its entry handlers
+	// must first apply the changes that it has missed.
+	a.awaitsHandlers = a.awaitsEntryHandlers(a.cfg)
 	if a.awaitsHandlers {
 		a.catchUp = a.newCatchUp(registryCfg.Before)
 		defer a.life.Go(func() { a.catchUp.Run(a.life) })
@@ -84,9 +85,23 @@ func (a *Agent) startServices() {
 	a.startUpdates()
 }
 
+// awaitsEntryHandlers reports whether the services wait for entry handlers after a start. By default,
+// that needs a data folder: without one, each restart would look like a new host.
+func (a *Agent) awaitsEntryHandlers(cfg Config) bool {
+	if cfg.AwaitEntryHandlers || cfg.AwaitEntryHandlersSet {
+		return cfg.AwaitEntryHandlers
+	}
+	specs, _, _ := handler.SplitEntries(cfg.EventHandlers) // they are validated
+	return len(specs) > 0 && a.dataDir != ""
+}
+
 // newCatchUp takes the services out of traffic, unless the agent has merely restarted. before has the
 // instances that the last run of this agent has left in the store.
 func (a *Agent) newCatchUp(before []service.Instance) *entries.CatchUp {
+	if !a.cfg.AwaitEntryHandlers {
+		return a.kv.NewBoundedCatchUp(a.trafficHolds(), a.newStore)
+	}
+
 	// If the agent has services, but the store has none of its instances, they count as withdrawn. The
 	// host must then catch up, however briefly it was away.
 	published := len(before) > 0

@@ -29,6 +29,7 @@ type setting struct {
 	allowZero bool
 	reload    bool          // SIGHUP applies a changed value
 	given     func(*Config) // called when the setting is given; may be nil
+	noDefault bool          // no value has the same effect as omitting the setting
 
 	min, max int64           // of numbers and durations; a max of 0 means no limit
 	values   []string        // allowed strings; nil allows all
@@ -127,6 +128,10 @@ func checkRange[T int64 | time.Duration](s *setting, value T) error {
 
 // defaultText returns the default as the help and the documentation show it; "" if there is none.
 func (s *setting) defaultText() string {
+	if s.noDefault {
+		return ""
+	}
+
 	c := Default()
 	switch v := s.value(&c).(type) {
 	case []string, map[string]string:

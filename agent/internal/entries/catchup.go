@@ -23,11 +23,14 @@ const (
 	heartbeat   = time.Second
 	// After restartTime without an agent, the other members have taken the host out of traffic.
 	restartTime = 3 * time.Second
-	// attemptWait limits the wait for handlers of entries that the host had before its start.
+	// attemptWait limits the wait for the first attempts of handlers.
 	attemptWait = 2 * time.Minute
 	// catchUpPause is the minimum time between two looks at all handlers.
 	catchUpPause = 20 * time.Millisecond
 )
+
+// heldTime is the modification time of catchUpFile while the host takes no traffic.
+var heldTime = time.Unix(0, 0)
 
 // HoldReason is how each reason of a CatchUp begins.
 const HoldReason = "waits for its entry handlers"
@@ -45,6 +48,8 @@ type Traffic interface {
 // with the entries that it has missed. A failure with an entry that it had before does not count:
 // otherwise one broken handler and a restart of all agents would take all hosts out.
 //
+// That is the rule of await_entry_handlers = true. catchup_bounded.go has the default.
+//
 // Its tests are in agent/catchup_test.go.
 type CatchUp struct {
 	store   *Store
@@ -54,9 +59,11 @@ type CatchUp struct {
 	behind  bool                // the host has missed entries, and its handlers have not caught up
 	oldest  kv.Version          // the oldest version that was missed, if behind
 	reason  string              // of the present hold; "" if there has been none
-	// attemptDeadline ends the wait for the first attempts of handlers with entries that the host
-	// had. It is zero if the agent has merely restarted.
+	// attemptDeadline ends the wait for the first attempts of handlers. It is zero if the agent has
+	// merely restarted.
 	attemptDeadline time.Time
+	heldAtStart     bool
+	bounded         bool // it waits only for first attempts
 }
 
 // NewCatchUp takes the services out of traffic, unless the agent has merely restarted: it was away
@@ -66,26 +73,35 @@ type CatchUp struct {
 // published means that the store has instances of this agent from its last run. withdrawn means that
 // the store has none, although the agent has services.
 func (s *Store) NewCatchUp(traffic Traffic, published, withdrawn bool) *CatchUp {
+	c := s.newCatchUp(traffic)
+	restarted := published // without a file of the last run, nothing else is known
+	if lastTraffic, found := c.loadLastRun(); found {
+		restarted = !c.behind && !withdrawn && time.Since(lastTraffic).Abs() <= restartTime
+	}
+
+	if !restarted {
+		c.holdAtStart()
+	}
+	return c
+}
+
+func (s *Store) newCatchUp(traffic Traffic) *CatchUp {
 	c := &CatchUp{store: s, traffic: traffic, had: map[string]kv.Stamp{}}
 	all, _ := s.Watch("").Poll()
 	for _, e := range all {
 		c.had[e.Key] = e.Stamp()
 	}
-
-	restarted := published // without a file of the last run, nothing else is known
 	if s.cfg.Dir != "" {
 		c.path = filepath.Join(s.cfg.Dir, catchUpFile)
-		if lastTraffic, found := c.loadLastRun(); found {
-			restarted = !c.behind && !withdrawn && time.Since(lastTraffic).Abs() <= restartTime
-		}
-	}
-
-	if !restarted {
-		c.attemptDeadline = time.Now().Add(attemptWait)
-		c.save()
-		c.hold(HoldReason)
 	}
 	return c
+}
+
+func (c *CatchUp) holdAtStart() {
+	c.heldAtStart = true
+	c.attemptDeadline = time.Now().Add(attemptWait)
+	c.save()
+	c.hold(HoldReason)
 }
 
 // loadLastRun sets c.behind and c.oldest from the catchUpFile. If the host was behind in the last
@@ -105,19 +121,25 @@ func (c *CatchUp) loadLastRun() (lastTraffic time.Time, found bool) {
 }
 
 // HeldAtStart reports whether the hold began with this run of the agent.
-func (c *CatchUp) HeldAtStart() bool { return !c.attemptDeadline.IsZero() }
+func (c *CatchUp) HeldAtStart() bool { return c.heldAtStart }
 
 // Run ends the hold when the handlers have caught up. It returns when ctx ends.
 func (c *CatchUp) Run(ctx context.Context) {
-	if !c.await(ctx) {
+	await := c.await
+	if c.bounded {
+		await = c.awaitAttempts
+	}
+	if !await(ctx) {
 		return
 	}
 
 	c.behind = false
 	c.save()
 	if c.reason != "" {
-		c.store.log.Info("the entry handlers have caught up; the services take traffic")
-		c.traffic.EndHold(c.store.handlers.Ran())
+		c.store.log.Info("the wait for the entry handlers has ended; the services take traffic")
+		// A bounded wait must not last until the next report to a ttl check.
+		recheck := !c.bounded && c.store.handlers.Ran()
+		c.traffic.EndHold(recheck)
 	}
 	c.beat(ctx)
 }
@@ -277,7 +299,7 @@ func (c *CatchUp) save() {
 	if err := safefile.Write(c.path, content, safefile.Options{}); err != nil {
 		c.store.log.Warn("cannot save whether the entry handlers have caught up", "err", err)
 	}
-	c.touch(time.Unix(0, 0))
+	c.touch(heldTime)
 }
 
 // touch sets the modification time of the file. It ignores errors: the next start then holds the

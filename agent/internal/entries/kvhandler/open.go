@@ -10,6 +10,9 @@ type Open struct {
 	Key string
 	// Failed means that a script has failed with this version, or that the handler is stuck.
 	Failed bool
+	// Attempted means that a script for the key has ended since the start of the agent, with any
+	// version and result.
+	Attempted bool
 }
 
 // Open returns all such entries, once for each handler. Its cost is that of a listing of their prefixes.
@@ -20,7 +23,7 @@ func (r *Runner) Open() (list []Open) {
 			present := result.Stamp.Matches(r.cfg.Store.Get(key).Stamp())
 			if !present || result.State != Done {
 				scriptFailed := present && (result.State == Failed || result.Again)
-				list = append(list, Open{Key: key, Failed: result.Stuck || scriptFailed})
+				list = append(list, Open{Key: key, Failed: result.Stuck || scriptFailed, Attempted: result.attempted})
 			}
 		}
 	}

@@ -55,6 +55,8 @@ type Result struct {
 	// one. It then counts as Running.
 	Blocked string
 	Stuck   bool // the processes have survived a stop
+
+	attempted bool // see Open
 }
 
 // A task is a key that a handler has seen or will see. It ends when its deletion is handled.
@@ -434,6 +436,7 @@ func (w *worker) finish(t *task, took time.Duration, output string, err error) {
 	defer w.mu.Unlock()
 	t.Took = took
 	w.running = nil
+	t.attempted = t.attempted || !errors.Is(err, errPostponed)
 	if err == nil {
 		t.State = Done
 		t.Output = ""
