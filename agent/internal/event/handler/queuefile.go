@@ -70,7 +70,7 @@ func TakeQueue(dir string, log hclog.Logger) ([]Unstarted, error) {
 	if damage := json.Unmarshal(data, &saved); damage != nil {
 		file := atomicfile.Keeper{Path: path, Log: log}
 		file.SetAside(damage, "send its events again")
-		return nil, nil //nolint:nilerr // 'gossip status' reports the file that was set aside
+		return nil, nil // 'gossip status' reports the file that was set aside
 	}
 
 	if err := os.Remove(path); err != nil {

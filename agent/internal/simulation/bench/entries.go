@@ -4,6 +4,7 @@ package bench
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -29,7 +30,7 @@ func (b *bench) storeAgents() agentKind {
 // write writes an entry through an agent.
 func (c *cluster) write(a *agent, key string, value []byte) (api.Entry, error) {
 	resp, err := a.rpc.KVWrite(c.ctx, api.KVWrite{Key: key, Value: value})
-	if err != nil {
+	if err := cmp.Or(err, resp.Err()); err != nil {
 		return api.Entry{}, fmt.Errorf("%s: write %s: %w", a.name, key, err)
 	}
 	if resp.Unsaved != "" {
