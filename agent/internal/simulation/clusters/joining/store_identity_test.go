@@ -526,7 +526,8 @@ func TestMemberThatMissedAJoinAcceptsTheHost(t *testing.T) {
 		f.Leave(5)
 		f.Run(clustertest.Place{}, 5)
 		f.Net.Drop(func(_, to netip.AddrPort) bool { return to == inmemory.Addr(0) })
-		go func() { _, _ = f.Nth(5).Join(t.Context(), []string{inmemory.Addr(2).String()}, false) }()
+		join := api.JoinRequest{Existing: []string{inmemory.Addr(2).String()}, Force: true}
+		go func() { _, _ = f.Nth(5).Client().JoinWith(t.Context(), join) }()
 		time.Sleep(600 * time.Millisecond)
 		f.Net.Drop(func(_, _ netip.AddrPort) bool { return false })
 		time.Sleep(8 * time.Second)
