@@ -28,7 +28,8 @@ func blankCheck(node string, i *service.Instance) checkShape {
 // appendMaintenance adds the check that stands for the maintenance of an instance, based on the blank
 // check c. An instance that only shares the maintenance of its node gets none.
 func appendMaintenance(list []checkShape, c checkShape, i *service.Instance) []checkShape {
-	inherited := i.Results != nil && i.Results.NodeMaintenance
+	// The record of a node has this mark, too, while the node waits for its entry handlers.
+	inherited := i.ID != "" && i.Results != nil && i.Results.NodeMaintenance
 	if i.Status != service.Maintenance || inherited {
 		return list
 	}
