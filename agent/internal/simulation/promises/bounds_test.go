@@ -73,6 +73,7 @@ type model struct {
 	rejoin    time.Duration // healBound or quickHeal
 	invited   bool          // hosts are set up by gossip init and gossip join
 	unlisted  bool          // they have only the seeds of their invitations
+	awaits    bool          // await_entry_handlers has its default; otherwise it is false
 	writeLog
 	rolloutLog
 	siteLog
@@ -103,6 +104,7 @@ func (m *model) advance() {
 		if o.starts == 0 {
 			continue
 		}
+		m.advanceCatchUp(o)
 		o.record()
 		if m.fault.verb == "noudp" && m.affected(o) {
 			o.slow = after(m.rejoin)
@@ -193,6 +195,7 @@ func (m *model) connected() bool { return len(m.fault.hosts) == 0 || m.fault.ver
 func (m *model) started(h *member, wiped, moved bool) {
 	m.struck(false)
 	h.restore(wiped)
+	m.beginCatchUp(h, wiped || h.starts == 0)
 	m.reopen(h, wiped || h.starts == 0)
 	if wiped || h.starts == 0 {
 		m.firstJoin(h)

@@ -9,7 +9,8 @@
 //
 // Half of the seeds have hosts as gossip init and gossip join leave them, with only the seeds of their
 // invitations. In a quarter, invited hosts also have retry_join or short intervals. The last quarter has
-// no invitations. go test runs 30 seeds and testdata; -short runs only ten seeds, and -all-seeds 260.
+// no invitations. In a third, await_entry_handlers is false, so that hosts take traffic from their start.
+// go test runs 30 seeds and testdata; -short runs only ten seeds, and -all-seeds 260.
 //
 // The last digits of a seed select a generator, and -generator NAME overrides that. These are the shares:
 //

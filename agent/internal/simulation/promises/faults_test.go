@@ -64,7 +64,8 @@ func (w *world) prepare(s step) {
 	cfg.KVLimit = cmp.Or(s.number("kv_limit"), cfg.KVLimit)
 	cfg.EnableCompression = false // it would take a large part of the time
 	cfg.EventHandlers, w.model.sites = handlers(s), s.has("sites")
-	cfg.AwaitEntryHandlersSet = true // as false: the model knows no maintenance that an agent begins itself
+	w.model.awaits = s.has("awaits")
+	cfg.AwaitEntryHandlersSet = !w.model.awaits // as false
 	w.model.unavailable, w.model.invited = s.number("unavailable"), s.has("invited")
 	for h := range w.machines {
 		cfg.NodeName, cfg.DataDir = hostName(h), filepath.Join(w.dir, hostName(h))

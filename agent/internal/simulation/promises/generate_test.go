@@ -180,6 +180,7 @@ func generate(seed uint64) scenario {
 	if sc.isFleet() {
 		return sc
 	}
+	add("awaits", seed/10%3 != 0)
 	twice := hosts == uninvited && sc.mayFoundTwice()
 	add("listed", hosts == edited)
 	add("named", twice || hosts != recommended && seed/80%3 == 0)

@@ -180,6 +180,7 @@ type member struct {
 	deployment
 	programs
 	switches
+	catchUp   catchUp
 	copy      copyModel
 	index     int
 	instances [len(slots)]instance
@@ -191,6 +192,9 @@ type member struct {
 
 // facts are what answers may say about a port, if its member is alive.
 type facts struct{ exists, qualifies, kept history }
+
+// off returns whether nothing takes the whole host out of traffic.
+func (m *member) off() truth { return min(m.switches.off(), not(m.catchUp.held)) }
 
 // record applies the rule for traffic to the present state.
 func (m *member) record() {

@@ -34,7 +34,7 @@ var requests = map[string]func(*member, step) request{
 
 // actions are all other steps. They wait for the requests before them.
 var actions = map[string]func(*world, step){
-	"cluster":   (*world).create, // size=N [defaults] [invited [listed]] [named] [reconnect_timeout=D] [kv_limit=N] [splay] [flaky] [unavailable=N] [sites]
+	"cluster":   (*world).create, // size=N [defaults] [invited [listed]] [named] [reconnect_timeout=D] [kv_limit=N] [splay] [flaky] [awaits] [unavailable=N] [sites]
 	"wait":      func(w *world, s step) { w.wait(s.duration("for")) },
 	"start":     eachHost((*world).start),     // HOSTS [wiped] [addr=N] [clock=D] [kv_limit=N] [cluster=1] [spare]
 	"stop":      eachHost((*world).stop),      // HOSTS: SIGTERM
