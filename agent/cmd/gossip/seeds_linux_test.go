@@ -41,12 +41,12 @@ func TestOnlyIPv6(t *testing.T) {
 	one, two := lan(t, "ip -n ONE addr del 10.77.0.1/24 dev lan0",
 		"ip -n ONE addr add 2a00:1::1/64 dev lan0", "ip -n TWO addr add 2a00:1::2/64 dev lan0",
 		"ip -n ONE link add docker0 up type bridge", "ip -n ONE addr add 172.17.0.1/16 dev docker0")
-	alone := agentIn(t, one, "-node=one")
+	alone := agentIn(t, one, "-node=one", "-bind=0.0.0.0")
 	if err := harness.Until("the refusal", func() bool { _, ended := alone.Ended(); return ended }); err != nil ||
 		!strings.Contains(alone.Output(), "-advertise, such as 2a00:1::1") {
 		t.Fatalf("without a seed, want a refusal: %v", err)
 	}
-	agentIn(t, two, "-node=two")
+	agentIn(t, two, "-node=two", "-bind=0.0.0.0")
 	agentIn(t, one, "-node=one", "-retry-join=exec=echo 2a00:1::2", "-retry-interval=1s")
 	awaitIn(t, two, "members", "[2a00:1::1]:7946")
 	awaitIn(t, two, "doctor two", "This agent: families: announces an IPv4 address, but one announces IPv6.")
@@ -65,7 +65,7 @@ func TestSeedsFromDNS(t *testing.T) {
 		t.Fatal(err)
 	}
 	agentIn(t, one, "-node=dns", "-bind=127.0.0.1:1", "-dns-addr=127.0.0.1:53", "-config-file="+file)
-	agentIn(t, two, "-node=two")
+	agentIn(t, two, "-node=two", "-bind=0.0.0.0")
 	awaitIn(t, one, "service ls -all", "s9")
 	awaitIn(t, two, "members", "two")
 	for i, seed := range []string{"srv=_seed._tcp.service.gossip", "seed.service.gossip"} {
@@ -106,7 +106,7 @@ func TestSeedInAnotherNetwork(t *testing.T) {
 		t.Run(flag, func(t *testing.T) {
 			t.Parallel()
 			one, two := lan(t, "ip -n ONE link add storage up type bridge", "ip -n ONE addr add 10.8.0.1/20 dev storage")
-			agentIn(t, two, "-node=two")
+			agentIn(t, two, "-node=two", "-bind=0.0.0.0")
 			agent := agentIn(t, one, "-node=one", flag, "-retry-join=10.77.0.2", "-retry-interval=1s")
 			awaitIn(t, two, "members", "10.8.0.1:7946")
 			awaitIn(t, one, "join 10.77.0.2", "Successfully joined")
