@@ -98,6 +98,8 @@ type Store struct {
 	delayed  uint64    // writes above the rate
 	rejected uint64    // writes that have failed, except for their condition
 	warned   time.Time // when the log last warned about writes above the rate
+
+	uncopied uncopiedWrites
 }
 
 // writeBurst is how many times kv_write_rate may be written at once.

@@ -38,9 +38,11 @@ func (s *Store) Write(ctx context.Context, req api.KVWriteRequest) (resp api.KVW
 		return resp, err
 	}
 
-	entries, err := s.writeEntries(ctx, writes, req.Force)
-	if err != nil {
-		return resp, err
+	var entries []*kv.Entry
+	if !s.isRepeat(req) {
+		if entries, err = s.writeEntries(ctx, writes, req.Force); err != nil {
+			return resp, err
+		}
 	}
 	if errFetch != nil && len(entries) == 0 {
 		return resp, errFetch
@@ -61,6 +63,7 @@ func (s *Store) Write(ctx context.Context, req api.KVWriteRequest) (resp api.KVW
 	if err := s.replicator.awaitCopy(ctx, waiter); err != nil {
 		resp.Uncopied = err.Error()
 	}
+	s.uncopied.note(resp)
 	return resp, nil
 }
 

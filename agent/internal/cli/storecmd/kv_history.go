@@ -203,6 +203,10 @@ If the key changes in the meantime, nothing is written, and the exit code is 1.`
 						err = fmt.Errorf("%w; 'gossip rollout undo %s' rolls the previous value out",
 							err, phrase.Argument(e.Key, "KEY"))
 					}
+					if errors.Is(err, api.ErrUncopied) {
+						err = fmt.Errorf("%w; the rollback has taken effect here, so a plain repeat would undo it; "+
+							"repeat it with -version %d", err, e.Version)
+					}
 					written := text != ""
 					if written && strings.HasPrefix(e.Key, external.Prefix) {
 						c.Warnf("only this entry was restored; the node, services and checks below %s%s/ are separate entries",

@@ -128,6 +128,36 @@ func TestWriteWithoutCopyIsReported(t *testing.T) {
 	})
 }
 
+// A new version would run the handlers again, and begin a slow transfer anew.
+func TestRepeatWaitsForTheFirstAttempt(t *testing.T) {
+	withAgents(t, 3, func(t *testing.T, c *clustertest.Cluster) {
+		write := func(value string, confirmed bool) uint64 {
+			t.Helper()
+			w := api.KVWrite{Key: "a", Value: []byte(value)}
+			resp, err := c.Nth(0).KVWrite(t.Context(), api.KVWriteRequest{Writes: []api.KVWrite{w}})
+			if err != nil || (resp.Err() == nil) != confirmed {
+				t.Fatalf("write of %s: got %+v, %v", value, resp, err)
+			}
+			return resp.Entries[0].Version
+		}
+		cutFirst(c)
+		first := write("1", false)
+		second := write("2", false)
+		if second == first || write("2", false) != second {
+			t.Error("want a new version only for the new value")
+		}
+
+		heal(c)
+		c.Sees(3, inmemory.Everyone, 5*time.Minute)
+		if write("2", true) != second {
+			t.Error("the confirmed repeat has made a new version")
+		}
+		if write("2", true) == second {
+			t.Error("an equal write after the confirmation has made no new version")
+		}
+	})
+}
+
 func TestWriteNeedsNoCopyWithoutLiveMembers(t *testing.T) {
 	for _, size := range []int{1, 2} {
 		t.Run(fmt.Sprint(size, " hosts"), func(t *testing.T) {
