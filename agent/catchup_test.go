@@ -417,6 +417,8 @@ func TestReturningHostWaitsOnlyForMissedEntries(t *testing.T) {
 			time.Sleep(down)
 		}
 
+		f.Must(f.Register(0, `{"name": "web"}`)) // otherwise host 1 has the last instance
+
 		// Like 0.10.0, this run leaves no record of when it took traffic.
 		f.bootByDefault(func(c *agent.Config) { c.AwaitEntryHandlersSet = true })
 		stop(time.Second, "v2")
@@ -442,5 +444,29 @@ func TestReturningHostWaitsOnlyForMissedEntries(t *testing.T) {
 		f.Stop(inmemory.Name(1))
 		f.bootByDefault(nil)
 		f.expectHold("after a restart during the wait", 4*time.Second, 10*time.Second)
+	})
+}
+
+func TestReturningHostKeepsTheLastInstance(t *testing.T) {
+	withAwaiting(t, func(f *awaiting) {
+		miss := func(value string) {
+			time.Sleep(time.Minute)
+			f.Stop(inmemory.Name(1))
+			f.Write(inmemory.Name(0), "release/web", value)
+			time.Sleep(5 * time.Second)
+			f.bootByDefault(nil)
+		}
+		f.bootByDefault(nil)
+		miss("v2")
+		f.expectTraffic("as the only instance")
+
+		f.Must(f.Register(0, `{"name": "web"}`))
+		miss("v3")
+		time.Sleep(time.Second)
+		if got := f.Nth(1).Parts().Services.Status("web"); got != service.Maintenance {
+			t.Fatalf("beside another instance, the service is %s", got)
+		}
+		f.Must(f.Register(0, `{"name": "web", "check": {"ttl": "1h", "status": "critical"}}`))
+		f.expectHold("after the other instance has failed", 0, time.Second)
 	})
 }

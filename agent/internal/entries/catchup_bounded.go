@@ -2,9 +2,12 @@ package entries
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/gossip/gossip/agent/internal/entries/kvhandler"
+	"github.com/gossip/gossip/agent/internal/view"
+	"github.com/gossip/gossip/agent/service"
 )
 
 // This file has the CatchUp of a host without the setting await_entry_handlers. Its operator has not
@@ -14,8 +17,8 @@ import (
 // NewBoundedCatchUp is NewCatchUp for such a host. Only a new host starts with the hold.
 //
 // Any other host may still get requests, as the last instance of a service does without its agent.
-// After an absence, it is held only once it turns out to have missed an entry. After a mere restart,
-// it handles changes under traffic, as all running hosts do.
+// After an absence, it is held only once it turns out to have missed an entry, and only while other
+// hosts offer its services. After a mere restart, it handles changes under traffic, as all running hosts do.
 func (s *Store) NewBoundedCatchUp(traffic Traffic, isNew bool) *CatchUp {
 	c := s.newCatchUp(traffic)
 	c.bounded = true
@@ -37,7 +40,7 @@ func (s *Store) NewBoundedCatchUp(traffic Traffic, isNew bool) *CatchUp {
 // that ends the wait, too. It reports false if ctx ends first.
 func (c *CatchUp) awaitAttempts(ctx context.Context) bool {
 	for time.Now().Before(c.attemptDeadline) && c.store.Conflict() == nil {
-		_, members := c.store.cfg.View.Watch()
+		snap, members := c.store.cfg.View.Watch()
 		results := c.store.handlers.Changed()
 		ready := c.store.Ready() == nil // before the entries are read, as in await
 
@@ -53,6 +56,9 @@ func (c *CatchUp) awaitAttempts(ctx context.Context) bool {
 		}
 
 		if open := c.unattemptedEntries(); len(open) > 0 {
+			if !c.heldAtStart && hasLastInstance(snap) {
+				return true // an old configuration is better than no instance
+			}
 			if c.reason == "" {
 				c.save() // a restart must not end the hold
 			}
@@ -66,6 +72,26 @@ func (c *CatchUp) awaitAttempts(ctx context.Context) bool {
 		}
 	}
 	return true
+}
+
+// hasLastInstance reports whether this host has a service that no other live member offers to clients.
+func hasLastInstance(snap *view.Snapshot) bool {
+	var own []service.Instance
+	offered := map[string]bool{}
+	for _, m := range snap.Nodes() {
+		instances, _ := m.Instances() // an invalid tag is no instance
+		if m.Name == snap.Local {
+			own = instances
+			continue
+		}
+		for _, i := range instances {
+			serves := i.Status == service.Passing || i.Status == service.Warning
+			if m.Status == view.StatusAlive && serves && !i.Drain {
+				offered[i.Name] = true
+			}
+		}
+	}
+	return slices.ContainsFunc(own, func(i service.Instance) bool { return !offered[i.Name] })
 }
 
 // unattemptedEntries returns the entries whose first attempt the host waits for. An entry that the
