@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"net"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -23,9 +24,13 @@ func (c Check) onlyPath() bool { return strings.HasPrefix(c.HTTP, "/") }
 
 func (c Check) onlyPort() bool { return c.TCP != "" && strings.Trim(c.TCP, "0123456789") == "" }
 
+// connects reports whether the check itself finds a dead server.
+func (c Check) connects() bool { return cmp.Or(c.HTTP, c.TCP, c.UDP, c.GRPC, c.H2Ping) != "" }
+
 // At completes a target without a host, such as http = "/health" or tcp = "8080", with the address
 // that the clients of a service use. member is the address of the agent. A check of localhost would
-// pass for a release that listens only on loopback. A script check gets that address, too.
+// pass for a release that listens only on loopback. A script check gets that address, too, unless
+// another check connects to the service.
 func (c Check) At(s Service, member string) Check {
 	host := cmp.Or(s.Address, member)
 	switch {
@@ -36,7 +41,7 @@ func (c Check) At(s Service, member string) Check {
 	case c.onlyPort():
 		c.TCP = net.JoinHostPort(host, c.TCP)
 		c.AtInstance = true
-	case len(c.Args) > 0 && s.Port != 0:
+	case len(c.Args) > 0 && s.Port != 0 && !slices.ContainsFunc(s.Checks, Check.connects):
 		c.ServiceHost = host
 		c.ServicePort = s.Port
 	}

@@ -57,3 +57,23 @@ func TestChecksAtTheAddressOfTheService(t *testing.T) {
 		t.Error("a check of the node has only a path")
 	}
 }
+
+// Behind NAT, the port of a healthy service looks closed on its own host.
+func TestScriptBesideANetworkCheckGetsNoPort(t *testing.T) {
+	t.Parallel()
+	script := definition.Check{Args: []string{"true"}}
+	for _, tt := range []struct {
+		other definition.Check
+		want  uint16
+	}{
+		{script, 80},
+		{definition.Check{TCP: "8080"}, 0},
+		{definition.Check{UDP: "172.17.0.2:80"}, 0},
+		{definition.Check{HTTP: "http://localhost:8080/"}, 0},
+	} {
+		s := definition.Service{Port: 80, Checks: []definition.Check{script, tt.other}}
+		if got := script.At(s, "10.0.0.1").ServicePort; got != tt.want {
+			t.Errorf("beside %+v: got the port %d, want %d", tt.other, got, tt.want)
+		}
+	}
+}
