@@ -61,7 +61,8 @@ func checkPrefix(ctx context.Context, cl *client.Client, prefix string) error {
 	folder := prefix + "/"
 	for _, e := range matches {
 		if e.Key != prefix && !strings.HasPrefix(e.Key, folder) {
-			return fmt.Errorf("%q also matches %q; to delete only the folder, write %q", prefix, e.Key, folder)
+			return fmt.Errorf("%q also matches %q; to delete only the folder, write %q; "+
+				"for other keys, end the prefix with their separator, such as -", prefix, e.Key, folder)
 		}
 	}
 	return nil
