@@ -2,12 +2,9 @@ package entries
 
 import (
 	"context"
-	"slices"
 	"time"
 
 	"github.com/gossip/gossip/agent/internal/entries/kvhandler"
-	"github.com/gossip/gossip/agent/internal/view"
-	"github.com/gossip/gossip/agent/service"
 )
 
 // This file has the CatchUp of a host without the setting await_entry_handlers. Its operator has not
@@ -18,7 +15,8 @@ import (
 //
 // Any other host may still get requests, as the last instance of a service does without its agent.
 // After an absence, it is held only once it turns out to have missed an entry, and only while other
-// hosts offer its services. After a mere restart, it handles changes under traffic, as all running hosts do.
+// hosts offer its services. After a mere restart, it handles changes under traffic, as all running
+// hosts do.
 func (s *Store) NewBoundedCatchUp(traffic Traffic, isNew bool) *CatchUp {
 	c := s.newCatchUp(traffic)
 	c.bounded = true
@@ -56,7 +54,7 @@ func (c *CatchUp) awaitAttempts(ctx context.Context) bool {
 		}
 
 		if open := c.unattemptedEntries(); len(open) > 0 {
-			if !c.heldAtStart && hasLastInstance(snap) {
+			if !c.heldAtStart && snap.HasLastInstance() {
 				return true // an old configuration is better than no instance
 			}
 			if c.reason == "" {
@@ -72,26 +70,6 @@ func (c *CatchUp) awaitAttempts(ctx context.Context) bool {
 		}
 	}
 	return true
-}
-
-// hasLastInstance reports whether this host has a service that no other live member offers to clients.
-func hasLastInstance(snap *view.Snapshot) bool {
-	var own []service.Instance
-	offered := map[string]bool{}
-	for _, m := range snap.Nodes() {
-		instances, _ := m.Instances() // an invalid tag is no instance
-		if m.Name == snap.Local {
-			own = instances
-			continue
-		}
-		for _, i := range instances {
-			serves := i.Status == service.Passing || i.Status == service.Warning
-			if m.Status == view.StatusAlive && serves && !i.Drain {
-				offered[i.Name] = true
-			}
-		}
-	}
-	return slices.ContainsFunc(own, func(i service.Instance) bool { return !offered[i.Name] })
 }
 
 // unattemptedEntries returns the entries whose first attempt the host waits for. An entry that the

@@ -1,6 +1,10 @@
 package view
 
-import "github.com/gossip/gossip/agent/service"
+import (
+	"slices"
+
+	"github.com/gossip/gossip/agent/service"
+)
 
 // Node returns what package service needs to know about a member with its mark.
 func (m *Member) Node(mark Mark) service.Node {
@@ -26,4 +30,24 @@ func (s *Snapshot) Candidates(selector service.Selector) []service.Candidate {
 		}
 	}
 	return list
+}
+
+// HasLastInstance reports whether this host has a service that no other live member offers to clients.
+func (s *Snapshot) HasLastInstance() bool {
+	var own []service.Instance
+	offered := map[string]bool{}
+	for _, m := range s.Nodes() {
+		instances, _ := m.Instances() // an invalid tag is no instance
+		if m.Name == s.Local {
+			own = instances
+			continue
+		}
+		for _, i := range instances {
+			serves := i.Status == service.Passing || i.Status == service.Warning
+			if m.Status == StatusAlive && serves && !i.Drain {
+				offered[i.Name] = true
+			}
+		}
+	}
+	return slices.ContainsFunc(own, func(i service.Instance) bool { return !offered[i.Name] })
 }
