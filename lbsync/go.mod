@@ -7,7 +7,7 @@ require (
 	github.com/hashicorp/hcl/v2 v2.25.0
 	github.com/prometheus/client_golang v1.25.0
 	github.com/rogpeppe/go-internal v1.16.0
-	github.com/gossip/gossip/agent v0.0.0-20270105164322-bc3737c9b2c4
+	github.com/gossip/gossip/agent v0.0.0-20270105164709-b11a5daa6d35
 	github.com/gossip/gossip/dnsserver v0.0.0-20270105120557-925d08e3425e
 	github.com/zclconf/go-cty v1.19.0
 	go.yaml.in/yaml/v3 v3.0.6

@@ -10,7 +10,7 @@ require (
 	github.com/hashicorp/terraform-plugin-go v0.31.0
 	github.com/hashicorp/terraform-plugin-log v0.11.0
 	github.com/hashicorp/terraform-plugin-testing v1.16.0
-	github.com/gossip/gossip/agent v0.0.0-20270105164322-bc3737c9b2c4
+	github.com/gossip/gossip/agent v0.0.0-20270105164709-b11a5daa6d35
 )
 
 require (
