@@ -1,6 +1,8 @@
 package config
 
 import (
+	"encoding/json"
+	"errors"
 	"strings"
 	"testing"
 )
@@ -31,11 +33,10 @@ func TestNesting(t *testing.T) {
 func TestNestingOfJSON(t *testing.T) {
 	t.Parallel()
 	deep := strings.Repeat("[", maxFileSize-20)
-	for start, want := range map[string]string{
-		"{\"${\":\n": "c.JSON:2: invalid character '[' exceeded max depth",
-		"[\"\n,":     `c.JSON:1: invalid character '\n' in string literal`,
-	} {
-		if _, err := Parse("c.JSON", []byte(start+deep)); err == nil || err.Error() != want {
+	// The words of the cause are those of package json, and differ between versions of Go.
+	for start, place := range map[string]string{"{\"${\":\n": "c.JSON:2: ", "[\"\n,": "c.JSON:1: "} {
+		_, err := Parse("c.JSON", []byte(start+deep))
+		if _, ok := errors.AsType[*json.SyntaxError](err); !ok || !strings.HasPrefix(err.Error(), place) {
 			t.Errorf("%q: %.200v", start, err)
 		}
 	}
