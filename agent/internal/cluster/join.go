@@ -50,7 +50,7 @@ func (c *Cluster) joinRequested(ctx context.Context, addrs []string, replay bool
 func (c *Cluster) joinAndWait(
 	ctx context.Context, addrs []string, replay, automatic bool, check gossip.Check,
 ) (int, error) {
-	n, err := c.joinIf(ctx, addrs, replay, automatic, check)
+	n, err := c.join(ctx, addrs, replay, automatic, check)
 	if automatic {
 		c.seeds.tried.Store(true)
 	}
@@ -76,12 +76,8 @@ func (c *Cluster) beginJoin() (end func()) {
 // join exchanges state with the agents at addrs, announces the join, and returns how many agents it
 // has reached. With replay, user events from before the join are delivered. Automatic joins are
 // repeated, so only the first one logs its start and its failure here.
-func (c *Cluster) join(ctx context.Context, addrs []string, replay, automatic bool) (int, error) {
-	return c.joinIf(ctx, addrs, replay, automatic, nil)
-}
-
-// joinIf is join with a check of each address, which may be nil.
-func (c *Cluster) joinIf(ctx context.Context, addrs []string, replay, automatic bool, check gossip.Check) (int, error) {
+// check is called for each address, and may be nil.
+func (c *Cluster) join(ctx context.Context, addrs []string, replay, automatic bool, check gossip.Check) (int, error) {
 	defer c.beginJoin()()
 	if replay {
 		c.core.Post(state.Replay{})
@@ -121,6 +117,11 @@ func (c *Cluster) joinIf(ctx context.Context, addrs []string, replay, automatic 
 		c.log.Warn("error joining", "err", err)
 	}
 	return n, err
+}
+
+// joinFound joins an agent that this one has found itself.
+func (c *Cluster) joinFound(addr netip.AddrPort) (int, error) {
+	return c.join(c.life, []string{addr.String()}, c.cfg.ReplayOnJoin, automaticJoin, nil)
 }
 
 // completeJoin announces a join that has reached an agent at addrs, and records it for readiness.
@@ -314,7 +315,7 @@ func (c *Cluster) probed() {
 			if c.gossip.Verify("", addr) != nil { // it is silent, or belongs to another cluster
 				continue
 			}
-			if n, _ := c.join(c.life, []string{addr.String()}, c.cfg.ReplayOnJoin, automaticJoin); n > 0 {
+			if n, _ := c.joinFound(addr); n > 0 {
 				return
 			}
 		}

@@ -161,7 +161,7 @@ func (c *Cluster) watchPredecessor() {
 		for _, addr := range peers {
 			if addr.IsValid() && c.checkNameFree(addr, predecessorPoll) == nil {
 				// The next round repeats a join that fails.
-				_, _ = c.join(c.life, []string{addr.String()}, c.cfg.ReplayOnJoin, automaticJoin)
+				_, _ = c.joinFound(addr)
 			}
 		}
 	}

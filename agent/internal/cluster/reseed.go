@@ -34,7 +34,7 @@ func (c *Cluster) contactSeed(text string) {
 			case c.Search().Met.IsZero():
 				// This agent has met no member yet. It needs a full join, which announces the agent
 				// and decides which user events are too old to deliver.
-				_, err = c.join(c.life, []string{addr.String()}, c.cfg.ReplayOnJoin, automaticJoin)
+				_, err = c.joinFound(addr)
 			default:
 				// This agent has joined already, so an exchange of state is enough.
 				const ignoreOld = false
