@@ -61,15 +61,13 @@ func (s Session) withOutputs(ctx context.Context, member string, instances []ser
 		return instances
 	}
 
-	instances = slices.Clone(instances) // they belong to the view
-	for n, i := range instances {
-		for _, own := range list {
-			if own.ID == i.ID && own.Status == i.Status && own.Output != "" {
-				instances[n].Output = check.Published(own.Output)
-			}
+	var fetched []service.Instance
+	for _, own := range list {
+		if own.Output != "" {
+			fetched = append(fetched, service.Instance{ID: own.ID, Status: own.Status, Output: check.Published(own.Output)})
 		}
 	}
-	return instances
+	return problems.CopyOutputs(instances, fetched)
 }
 
 // MemberChecks asks a member for its checks. Gossip carries only one status for each instance.

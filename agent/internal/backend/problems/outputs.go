@@ -45,14 +45,14 @@ func AddOutputs(members []api.Member, name string, fetch func(api.Member) []serv
 			}
 		}
 		if needed && time.Since(began) < outputsTime {
-			m.Registered = copyOutputs(m.Registered, fetch(*m))
+			m.Registered = CopyOutputs(m.Registered, fetch(*m))
 		}
 	}
 }
 
-// copyOutputs returns a copy of instances with the outputs of fetched. An instance whose status has
+// CopyOutputs returns a copy of instances with the outputs of fetched. An instance whose status has
 // changed in the meantime keeps its output.
-func copyOutputs(instances, fetched []service.Instance) []service.Instance {
+func CopyOutputs(instances, fetched []service.Instance) []service.Instance {
 	instances = slices.Clone(instances)
 	for n, i := range instances {
 		for _, f := range fetched {
