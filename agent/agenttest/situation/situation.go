@@ -118,6 +118,7 @@ func (s Situation) isolated() Situation {
 	s.Confidence = api.Confidence{
 		Synced:       true,
 		Isolated:     true,
+		Measured:     true,
 		Evidence:     "3 members vanished within a minute",
 		VisibleShare: 0.4,
 	}
