@@ -55,6 +55,9 @@ const (
 	DeployHealthUnknown DeployHealth = "unknown" // too few requests were counted
 )
 
+// CodeNoServer is BalancerProblem.Code and Finding.Code if no server of a service works in a load balancer.
+const CodeNoServer = "balancer-no-server"
+
 // The values of BalancerProblem.Code and Finding.Code for failed requests.
 const (
 	CodeRequestsFail         = "requests-fail"          // over half of those of a service

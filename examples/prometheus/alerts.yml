@@ -7,6 +7,7 @@ groups:
         annotations:
           summary: "The agent on {{ $labels.node }} does not answer. Its host may have failed: gossip why {{ $labels.node }}"
 
+      # A service without instances keeps a series while it has a release, or a load balancer misses it.
       - alert: GossipServiceDown
         expr: >
           max by (service) (gossip_service_traffic)

@@ -67,6 +67,19 @@ tests:
           - exp_labels: {node: web-1}
             exp_annotations: {summary: "The key-value store is nearly full. Delete entries, or raise kv_limit on all agents"}
 
+  # The last instance is deregistered. Later, the service is removed from the load balancer.
+  - interval: 1m
+    input_series:
+      - {series: 'gossip_service_traffic{service="web", state="serving", traffic="active"}', values: "1 1 stale"}
+      - {series: 'gossip_service_traffic{service="web", state="down", traffic="none"}', values: "_x3 0x120 stale"}
+    alert_rule_test:
+      - eval_time: 2h
+        alertname: GossipServiceDown
+        exp_alerts:
+          - exp_labels: {service: web}
+            exp_annotations: {summary: "No instance of web is healthy: gossip why web"}
+      - {eval_time: 125m, alertname: GossipServiceDown, exp_alerts: []}
+
   # The agent web-2 is isolated. It alone has lost the site ap and the gateway gw-2.
   - interval: 1m
     input_series:

@@ -45,7 +45,8 @@ func (s Session) collect(p *monitoring.Page) {
 	hiddenFromCaller := func(name string) bool { return !s.seesService(name) }
 	released := slices.DeleteFunc(b.cfg.Deploys.Deployed(), hiddenFromCaller)
 	collectMembers(p, snap, released)
-	p.Traffic(snap, released...)
+	unserved := slices.DeleteFunc(b.cfg.Balancers.Unserved(), hiddenFromCaller)
+	p.Traffic(snap, slices.Concat(released, unserved)...)
 	p.Gauge("gossip_view_synced", "1 if the agent has joined its cluster.", monitoring.Bool(snap.Confidence.Synced))
 	p.Gauge("gossip_view_isolated", "1 if the agent appears isolated, so that failures may be wrong.",
 		monitoring.Bool(snap.Confidence.Isolated))

@@ -11,8 +11,8 @@ type changeKind int
 
 const (
 	changeAdd   changeKind = iota // a server was added or changed
-	changeLeave                   // a server left or drains
-	changeFail                    // a server failed or withdrew
+	changeLeave                   // a server left, drains, or withdrew beside a wanted one
+	changeFail                    // a server failed, or the last ones withdrew
 	changeUnfit                   // a server is critical or in maintenance; this does not wait
 	changeKinds
 )

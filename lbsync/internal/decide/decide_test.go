@@ -121,7 +121,7 @@ func TestStep(t *testing.T) {
 		{"all members fail", lax, "a b", "", []step{{0, "a=failed b=failed", "", true, "a", "a", 60000}, {5000, "", "", true, "a", "a", 60000}}},
 		{"all members leave", lax, "a b", "", []step{{0, "a=left b=left", "", true, "a b+drain", "a", 30000}}},
 		{"all members leave, with allow_empty", config.Guard{MinServers: 1, MaxRemoval: 1, Window: time.Minute, AllowEmpty: true}, "a b", "", []step{{0, "a=left b=left", "", true, "a+drain b+drain", "", 30000}, {30000, "", "", true, "", "", 0}}},
-		{"a member that vanishes or withdraws counts as failed", config.Guard{MinServers: 1, MaxRemoval: 0.25, Window: time.Minute}, "a b c d", "",
+		{"a member that vanishes counts as failed", config.Guard{MinServers: 1, MaxRemoval: 0.25, Window: time.Minute}, "a b c d", "",
 			[]step{{0, "c d", "", true, "b c d", "b", 60000}, {59999, "c d", "", true, "b c d", "b", 60000}, {60000, "c d", "", true, "c d", "", 0}}},
 		{"the agent restarted and sees no other members: nothing is removed", lax, "a b c", "", []step{{0, "x", "", true, "a b c x", "a b c", 0}, {1, "x a=left b c", "", true, "a+drain b c x", "", 30001}}},
 		{"the agent restarted and sees few members: nothing is removed", lax, "a b c d e", "", []step{{0, "a b", "", true, "a b c d e", "c d e", 0}, {1, "a b c", "", true, "a b c", "", 0}}},
@@ -449,23 +449,19 @@ func TestServicesAreDecidedSeparately(t *testing.T) {
 	}
 }
 
-// A service without servers keeps its failed local ones, so that its outage stays visible.
+// A server that no load balancer has any more is forgotten.
 func TestWhichInstancesAreSaved(t *testing.T) {
 	t.Parallel()
-	for _, tt := range []struct {
-		before, members, want string
-		lost                  bool
-	}{
-		{"a b", "a b=failed", "a", false},
-		{"a", "a=failed", "a", false},
-		{"a", "x=withdrawn y=withdrawn", "a", true},
-		{"a b c d", "b=failed c=failed d=failed x=withdrawn y=withdrawn", "a b c d", true},
-		{"a", "a=left", "", false},
-		{"u.us", "u.us=failed", "", false},
+	for _, tt := range []struct{ before, members, want string }{
+		{"a b", "a b=failed", "a"},
+		{"a", "a=failed", ""},
+		{"a", "x=withdrawn y=withdrawn", ""},
+		{"a", "a=left", ""},
+		{"u.us", "u.us=failed", ""},
 	} {
 		d := decide.New(withFailover(lax, true), nil)
 		d.Step(start, reported(tt.before, ""), true)
-		for minute, up := range []string{"a- b- c- d- u.us-", "", "", ""} {
+		for minute, up := range []string{"a- b- u.us-", "", "", ""} {
 			d.Step(start.Add(time.Duration(minute)*time.Minute), reported(tt.members, up), true)
 		}
 
@@ -473,8 +469,8 @@ func TestWhichInstancesAreSaved(t *testing.T) {
 		for _, i := range d.Kept("web").Instances {
 			names = append(names, i.Server.Name)
 		}
-		if lost := d.Status("web").Lost; strings.Join(names, " ") != tt.want || lost != tt.lost {
-			t.Errorf("%+v: %v are saved, and Lost is %t", tt, names, lost)
+		if strings.Join(names, " ") != tt.want {
+			t.Errorf("%+v: %v are saved", tt, names)
 		}
 	}
 }

@@ -50,7 +50,7 @@ func (s *service) applyGuard(
 		d.Removed = append(d.Removed, in.unguarded...)
 		slices.Sort(d.Removed)
 		d = s.holdUntilServing(at, d, facts, released)
-		d = s.removeDown(d, facts, trusted)
+		d = s.removeDown(d, facts, view.Unreachable[s.cfg.Name], trusted)
 		return s.holdStarting(at, d, want, facts, released)
 	}
 
@@ -82,7 +82,7 @@ func (s *service) relax(request guard.Request, released []string) guard.Request 
 
 		// allow_empty lets the last server go only after announced removals, such as a leave or a
 		// drain. A released failure must not pass for one of these.
-		if !s.instances[name].Ask.Announced() {
+		if !s.instances[name].announced() {
 			request.AllowEmpty = false
 		}
 	}
@@ -145,7 +145,7 @@ func (s *service) guardInput(at time.Time, view View, route route) guardInput {
 		if s.lastResort(route, i) {
 			request.Distrust = cmp.Or(request.Distrust,
 				"no site has another server, and perhaps only the link to the other site has failed")
-		} else if i.Ask.Announced() {
+		} else if i.announced() {
 			request.Left[name] = true
 		}
 	}
@@ -174,10 +174,10 @@ func (s *service) ignoresMinimum(i *tracked) bool {
 		return true
 	}
 
-	// A drain is held only by an explicit min_servers, on a ring, or if `gossip-lbsync drain`
-	// ordered it.
+	// A drain or an announced withdrawal is held only by an explicit min_servers, on a ring, or if
+	// `gossip-lbsync drain` ordered the drain.
 	drainsItself := i.Ask == instance.Drains && !s.cfg.Spec.Drains(i.Server)
-	return drainsItself && s.cfg.Guard.ObeyDrains && !s.cfg.Spec.Ring
+	return (drainsItself || i.withdrawal.announced()) && s.cfg.Guard.ObeyDrains && !s.cfg.Spec.Ring
 }
 
 // keepsWeights reports whether the server that sets the scale of the weights is down, but still on

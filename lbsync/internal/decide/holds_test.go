@@ -105,12 +105,12 @@ func TestGuardsKeepNoServerThatIsDown(t *testing.T) {
 	for name, tt := range map[string]struct {
 		guard             config.Guard
 		members, distrust string
-		withdrawn         bool   // b and c are alive, without the service
+		withdrawn         bool   // c is alive, without the service
 		held, want        string // before c is down, and after its address answers again
 	}{
 		"max_removal, failed":       {guard: quarter, members: "a b=failed c=failed d", held: "a c d", want: "a d"},
 		"max_removal, forgotten":    {guard: quarter, members: "a d", held: "a c d", want: "a d"},
-		"max_removal, deregistered": {guard: quarter, members: "a b c d", withdrawn: true, held: "a c d", want: "a d"},
+		"min_servers, deregistered": {guard: three, members: "a b c d=left", withdrawn: true, held: "a b c", want: "a b"},
 		"min_servers, left":         {guard: three, members: "a b c=left d=left", held: "a b c", want: "a b"},
 		"the last server":           {guard: lax, members: "a=left b=left c=failed d=left", held: "c", want: ""},
 		"a member that drains":      {guard: three, members: "a b c+drain d=left", held: "a b c", want: "a b c"},
@@ -121,7 +121,7 @@ func TestGuardsKeepNoServerThatIsDown(t *testing.T) {
 			d := decide.New(web(tt.guard), map[string]decide.Initial{"web": {Known: true, Last: active("a b c d")}})
 			view := decide.View{Members: members(tt.members), Distrust: tt.distrust}
 			if tt.withdrawn {
-				view.Members[1].Tags, view.Members[2].Tags = nil, nil
+				view.Members[2].Tags = nil
 			}
 			step := func(second int, up string) string {
 				view.Facts = map[string]decide.Facts{"web": health(up)}

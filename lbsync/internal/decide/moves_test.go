@@ -15,8 +15,8 @@ func TestEachChangeHasItsWait(t *testing.T) {
 		"maintenance has none": {waits: true, before: "a b", moments: []moment{
 			{members: "a b=maintenance", want: "a b+drain"},
 		}},
-		"a withdrawal waits like a failure": {waits: true, before: "a b", moments: []moment{
-			{members: "a b=withdrawn", want: "a b", wake: sec},
+		"a withdrawal beside a wanted server waits like a leave": {waits: true, before: "a b", moments: []moment{
+			{members: "a b=withdrawn", want: "a b", wake: 100 * ms},
 		}},
 		"an update shortens the wait of a drain": {waits: true, before: "a b", moments: []moment{
 			{members: "a b+drain", edit: urgent, want: "a b", wake: 20 * ms},

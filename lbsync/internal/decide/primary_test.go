@@ -128,20 +128,6 @@ func TestChangeOfPrimary(t *testing.T) {
 	}
 }
 
-func TestOutageOutlastsTheMember(t *testing.T) {
-	t.Parallel()
-	for history, want := range map[string]bool{"a=failed,": true, "a=left,": false, "a=failed,,b": false} {
-		d := decide.New(web(lax), map[string]decide.Initial{"web": {Known: true, Last: active("a")}})
-		d.Step(start, decide.View{Members: members("a=failed"), Facts: map[string]decide.Facts{"web": health("a-")}}, true)
-		for list := range strings.SplitSeq(history, ",") {
-			d.Step(start.Add(time.Hour), decide.View{Members: members(list), Facts: map[string]decide.Facts{"web": health("")}}, true)
-		}
-		if got := d.Status("web").Lost; got != want {
-			t.Errorf("%s: got %t", history, got)
-		}
-	}
-}
-
 // database returns the configuration of a TCP service.
 func database() []config.Service {
 	services := web(graceful)

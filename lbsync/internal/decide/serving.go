@@ -81,6 +81,8 @@ func (s *service) holdUntilServing(at time.Time, d guard.Decision, facts Facts, 
 			mayGo = up >= minimum
 		case i.Ask.Dead(), i.Ask.Unfit(), s.holdExpired(at, i): // it cannot serve, or has waited enough
 			mayGo = true
+		case i.withdrawal.deregistered && !serves: // only another program could answer there again
+			mayGo = true
 		default: // it leaves, and waits for its replacement
 			mayGo = up >= withReplacements
 		}
@@ -88,7 +90,7 @@ func (s *service) holdUntilServing(at time.Time, d guard.Decision, facts Facts, 
 			continue
 		}
 
-		d = holdRemoval(d, name, i.Ask)
+		d = holdRemoval(d, name, i.announced())
 		if serves {
 			up++ // this server stays, so the next one may be free to go
 		}
@@ -110,10 +112,10 @@ func (s *service) attainableMinimum(d guard.Decision) int {
 }
 
 // holdRemoval takes back the removal of a server, and holds it until other servers are up.
-func holdRemoval(d guard.Decision, name string, ask instance.Ask) guard.Decision {
+func holdRemoval(d guard.Decision, name string, announced bool) guard.Decision {
 	// d.Failed counts the unannounced removals for max_removal. It can be 0 already, because it
 	// omits the servers of standby sites.
-	if !ask.Announced() && d.Failed > 0 {
+	if !announced && d.Failed > 0 {
 		d.Failed--
 	}
 	d.Removed = slices.DeleteFunc(d.Removed, func(n string) bool { return n == name })
@@ -174,22 +176,19 @@ func (s *service) holdStarting(
 }
 
 // removeDown removes servers that only max_removal or min_servers still holds, if no member offers
-// them and they fail the checks of all load balancers. Keeping such a server saves no request. It is
-// also a risk: another host or a former primary may later answer at its address. Nothing is removed
-// unless the list of members is trusted.
-func (s *service) removeDown(d guard.Decision, facts Facts, trusted bool) guard.Decision {
+// them and they fail the checks of all load balancers. Where no load balancer checks a server, it must
+// be in unreachable. Keeping such a server saves no request. It is also a risk: another host or a former
+// primary may later answer at its address. Nothing is removed unless the list of members is trusted.
+func (s *service) removeDown(d guard.Decision, facts Facts, unreachable []string, trusted bool) guard.Decision {
 	if !trusted {
 		return d
 	}
 
 	stillHeld := d.Held[:0]
 	for _, h := range d.Held {
-		ask := s.instances[h.Name].Ask
 		fact := facts.Servers[h.Name]
-		gone := ask.Dead() || ask == instance.Left || ask == instance.Withdrew
-		heldByLimit := h.Rule == guard.RuleBudget || h.Rule == guard.RuleFloor
-		downEverywhere := fact.Down && !fact.Up
-		if !heldByLimit || !gone || !downEverywhere {
+		down := !fact.Up && (fact.Down || slices.Contains(unreachable, h.Name))
+		if !HeldByLimit(h) || !s.instances[h.Name].gone() || !down {
 			stillHeld = append(stillHeld, h)
 			continue
 		}
@@ -203,4 +202,32 @@ func (s *service) removeDown(d guard.Decision, facts Facts, trusted bool) guard.
 		d.Reason = ""
 	}
 	return d
+}
+
+// HeldByLimit reports whether the setting max_removal or min_servers holds a removal.
+func HeldByLimit(h guard.Held) bool { return h.Rule == guard.RuleBudget || h.Rule == guard.RuleFloor }
+
+// gone reports whether no member offers the server.
+func (i *tracked) gone() bool {
+	return i.Ask.Dead() || i.Ask == instance.Left || i.Ask == instance.Withdrew
+}
+
+// unchecked returns the servers that removeDown would remove if they were down, but that no load
+// balancer checks. Those in unreachable stay in the result while their removal is pending.
+func (s *service) unchecked(held []guard.Held, facts Facts, unreachable []string) (servers []pool.Server) {
+	names := slices.Clone(unreachable)
+	for _, h := range held {
+		if HeldByLimit(h) {
+			names = append(names, h.Name)
+		}
+	}
+	slices.Sort(names)
+
+	for _, name := range slices.Compact(names) {
+		i := s.instances[name]
+		if i != nil && i.Traffic() && i.gone() && !facts.Servers[name].HealthKnown {
+			servers = append(servers, i.Server)
+		}
+	}
+	return servers
 }

@@ -27,7 +27,6 @@ func TestProblemsOfATarget(t *testing.T) {
 		}
 	}
 	var (
-		lost        change = func(t *targetFacts) { t.services[0].Lost = true }
 		exposed     change = func(t *targetFacts) { t.exposed = "shows it" }
 		stopped     change = func(t *targetFacts) { t.down = notRunning("read: not running: no pid file") }
 		unserved    change = func(t *targetFacts) { t.unserved = map[string]string{"web": "web/a is down"} }
@@ -36,7 +35,7 @@ func TestProblemsOfATarget(t *testing.T) {
 		unused      change = func(t *targetFacts) { t.unused = []string{"www"} }
 		expiring    change = func(t *targetFacts) { t.expiring = "a certificate" }
 		empty       change = func(t *targetFacts) { t.services[0].Status.Service.Servers = nil }
-		noInstance  change = func(t *targetFacts) { t.services[0].offered = func() bool { return false } }
+		removed     change = func(t *targetFacts) { t.services = nil }
 		mayBeEmpty  change = func(t *targetFacts) { t.services[0].Guard.AllowEmpty = true }
 		template    change = func(t *targetFacts) { t.balancer = false }
 		unsaved     change = func(t *targetFacts) { t.unsaved = errors.New("disk full") }
@@ -60,9 +59,8 @@ func TestProblemsOfATarget(t *testing.T) {
 		"old certificate":       {[]change{expiring}, `fault balancer-certificate-expires lb serves a certificate`},
 		"expiry and outage":     {[]change{expiring, unserved}, `fault balancer-no-server [^;]*`},
 		"expiry, one fails":     {[]change{expiring, failing}, `fault balancer-certificate-expires .*; warn balancer-server-unusable .*`},
-		"selects no instance":   {[]change{empty}, `fault balancer-no-server lb has no working server for web: service web has no servers.*`},
-		"nothing is deployed":   {[]change{empty, unserved, noInstance}, ``},
-		"hosts are forgotten":   {[]change{empty, unserved, noInstance, lost}, `fault balancer-no-server .* members have failed`},
+		"has no instance":       {[]change{empty}, `fault balancer-no-server lb has no working server for web: service web has no servers.*`},
+		"empty, then removed":   {[]change{empty, unserved, removed}, ``},
 		"slow link":             {[]change{slow(true, true)}, `fault balancer-connect-timeout [^;]* connect_timeout [^;]*`},
 		"one slow server":       {[]change{slow(true, false)}, `warn balancer-connect-timeout .* connect_timeout .*`},
 		"readable password":     {[]change{exposed}, `warn balancer-password-readable lb shows it`},
@@ -80,7 +78,7 @@ func TestProblemsOfATarget(t *testing.T) {
 		"on hold, and stopped":  {[]change{hold, stopped}, `fault balancer-down lb does not run.*; ok balancer-on-hold lb is on hold.*`},
 		"on hold, in an outage": {[]change{hold, unserved}, `fault balancer-no-server lb has no working.*; ok balancer-on-hold lb is on hold.*`},
 	} {
-		web := serviceFacts{offered: func() bool { return true }}
+		var web serviceFacts
 		web.Name, web.Known, web.Status.Service.Servers = "web", true, []pool.Server{{Name: "a", State: pool.Active}}
 		facts := targetFacts{status: TargetStatus{Target: "lb", State: InSync}, balancer: true, services: []serviceFacts{web}}
 		for _, change := range c.changes {

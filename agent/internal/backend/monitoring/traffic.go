@@ -8,9 +8,9 @@ import (
 	"github.com/gossip/gossip/agent/service"
 )
 
-// Traffic adds the numbers of instances by service, state and traffic. released names the services
-// that have a release.
-func (p *Page) Traffic(snap *view.Snapshot, released ...string) {
+// Traffic adds the numbers of instances by service, state and traffic. expected names the services
+// that should have instances, because they have a release or a load balancer misses them.
+func (p *Page) Traffic(snap *view.Snapshot, expected ...string) {
 	counts := map[[3]string]int{}
 	listed := map[string]bool{}
 	candidates := snap.Candidates(service.Selector{})
@@ -19,9 +19,9 @@ func (p *Page) Traffic(snap *view.Snapshot, released ...string) {
 		listed[d.Instance.Name] = true
 	}
 
-	// A released service without instances still gets a series, with the value 0. It is the series
+	// An expected service without instances still gets a series, with the value 0. It is the series
 	// of instances that are down, because alerts test whether the series of active ones is absent.
-	for _, name := range released {
+	for _, name := range expected {
 		if !listed[name] {
 			counts[[3]string{name, string(service.StateDown), string(service.TrafficNone)}] = 0
 		}

@@ -1,0 +1,233 @@
+package decide_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/lbsync/internal/config"
+	"github.com/gossip/gossip/lbsync/internal/decide"
+	"github.com/gossip/gossip/lbsync/internal/desired"
+)
+
+// withdrawals are the ways in which a member that is not failed can stop offering its server. The
+// service selects the instances with the tag blue, on members with zone=east.
+var withdrawals = map[string]struct {
+	deregistered bool
+	change       func(*api.Member)
+}{
+	"deregistered": {true, func(m *api.Member) { m.Registered = nil }},
+	"deregistered beside a role": {true, func(m *api.Member) {
+		m.Registered = nil
+		m.Tags["role"] = "web"
+	}},
+	"another service has its port": {true, func(m *api.Member) {
+		m.Registered[0].ID = "admin"
+		m.Registered[0].Name = "admin"
+	}},
+	"external, and removed": {true, func(m *api.Member) {
+		*m = api.Member{Name: m.Name, Status: api.StatusLeft, External: true}
+	}},
+	"another tag of the instance": {false, func(m *api.Member) { m.Registered[0].Tags = []string{"green"} }},
+	"another tag of the member":   {false, func(m *api.Member) { m.Tags["zone"] = "west" }},
+	"an invalid address":          {false, func(m *api.Member) { m.Registered[0].Address = "0.0.0.0" }},
+}
+
+// blue returns a view of members as withdrawals describes them. change applies to the first n.
+func blue(names string, n int, change func(*api.Member)) decide.View {
+	view := reported(names, "")
+	for at := range view.Members {
+		m := &view.Members[at]
+		m.Tags = map[string]string{"zone": "east"}
+		m.Registered[0].Tags = []string{"blue"}
+		if at < n {
+			change(m)
+		}
+	}
+	return view
+}
+
+func selectsBlue(with ...setting) []config.Service {
+	services := web(config.Guard{MinServers: 1, ObeyDrains: true, MaxRemoval: 0.25, Window: 60 * sec})
+	services[0].Spec.Filter.Tags = []string{"blue"}
+	services[0].Spec.Tags = []desired.Match{{Key: "zone", Exact: "east"}}
+	for _, apply := range with {
+		apply(&services[0])
+	}
+	return services
+}
+
+// ready returns the servers with traffic after a step.
+func ready(d *decide.Decider, view decide.View) string {
+	d.Step(start, view, true)
+	var names []string
+	for _, srv := range d.Status("web").Service.Ready() {
+		names = append(names, srv.Name)
+	}
+	return strings.Join(names, " ")
+}
+
+func TestEachWayToWithdraw(t *testing.T) {
+	t.Parallel()
+	explicitMinimum := func(s *config.Service) { s.Guard.ObeyDrains = false }
+	for name, tt := range map[string]struct {
+		with                      []setting
+		members                   string
+		withdraw                  int
+		distrust                  bool
+		ifDeregistered, otherwise string
+	}{
+		"the last server":         {nil, "a", 1, false, "", "a"},
+		"all servers":             {nil, "a b c d", 4, false, "", "b c d"},
+		"beside a wanted server":  {nil, "a b c d", 3, false, "d", "d"},
+		"beside a drain":          {nil, "a b+drain", 1, false, "", "a"},
+		"allow_empty":             {[]setting{allowEmpty}, "a b c d", 4, false, "", ""},
+		"an explicit min_servers": {[]setting{explicitMinimum}, "a b c d", 4, false, "a", "b c d"},
+		"a higher min_servers":    {[]setting{explicitMinimum, minServers(2)}, "a b c d", 3, false, "a d", "a d"},
+		"a ring":                  {[]setting{onRing}, "a b c d", 4, false, "a", "b c d"},
+		"an agent that restarts":  {nil, "a", 1, true, "a", "a"},
+	} {
+		for way, w := range withdrawals {
+			for _, restarts := range []bool{false, true} {
+				services := selectsBlue(tt.with...)
+				d := decide.New(services, nil)
+				ready(d, blue(tt.members, 0, nil))
+				if restarts {
+					d = restart(t, d, services)
+				}
+
+				view := blue(tt.members, tt.withdraw, w.change)
+				if tt.distrust {
+					view.Distrust = "the agent has not joined"
+				}
+				want := tt.otherwise
+				if w.deregistered {
+					want = tt.ifDeregistered
+				}
+				if got := ready(d, view); got != want {
+					t.Errorf("%s, %s, restarts %t: %q have traffic, want %q", name, way, restarts, got, want)
+				}
+			}
+		}
+	}
+}
+
+func TestOperatorChangesTheSelection(t *testing.T) {
+	t.Parallel()
+	green := func(s *config.Service) { s.Spec.Filter.Tags = []string{"green"} }
+	misspelled := func(s *config.Service) { s.Spec.Published = "wbe" }
+	view := blue("x a b c d", 1, withdrawals["another tag of the instance"].change)
+	for name, tt := range map[string]struct {
+		with      []setting
+		forgotten bool // the saved state lacks the selection
+		want      string
+	}{
+		"to other instances":          {[]setting{green}, false, "x"},
+		"to a misspelled name":        {[]setting{misspelled}, false, "a b c d"},
+		"also with allow_empty":       {[]setting{misspelled, allowEmpty}, false, "a b c d"},
+		"without the saved selection": {[]setting{misspelled}, true, "b c d"},
+	} {
+		d := decide.New(selectsBlue(), nil)
+		ready(d, view)
+		kept := d.Kept("web")
+		if tt.forgotten {
+			kept.Selection = ""
+		}
+
+		d = decide.New(selectsBlue(tt.with...), map[string]decide.Initial{"web": {Known: true, Last: kept}})
+		if got := ready(d, view); got != tt.want {
+			t.Errorf("%s: %q have traffic, want %q", name, got, tt.want)
+		}
+	}
+}
+
+func TestWhenAWithdrawalTakesEffect(t *testing.T) {
+	t.Parallel()
+	usual := []setting{obeyDrains}
+	byTags := func(s *config.Service) {
+		s.Spec.Published = ""
+		s.Spec.Tags = []desired.Match{{Key: "svc:web", Exact: "80"}}
+	}
+	invalidTag := func(v *decide.View) { v.Members[0].Tags = map[string]string{"svc:web": "eighty"} }
+	runScenarios(t, map[string]scenario{
+		"that of the last server waits like a failure": {with: usual, waits: true, before: "a", moments: []moment{
+			{members: "a=withdrawn", want: "a", wake: sec},
+			{at: sec, members: "a=withdrawn", want: "a+drain"},
+		}},
+		"an agent leaves, and returns": {with: usual, waits: true, before: "a", moments: []moment{
+			{members: "a=withdrawn", want: "a"},
+			{at: 400 * ms, members: "a=left", want: "a", held: "a:min_servers"},
+			{at: 5 * sec, members: "a=withdrawn", want: "a"},
+			{at: 5400 * ms, members: "a", want: "a", wake: never},
+		}},
+		"the local agent has lost its data": {with: usual, before: "a", moments: []moment{
+			{members: "", want: "a", held: "a:view"},
+			{members: "a=withdrawn", want: "a", held: "a:min_servers"},
+			{members: "a", want: "a"},
+			{members: "a=withdrawn", want: "a+drain"},
+		}},
+		"a member loses the tags that select it": {with: []setting{obeyDrains, byTags}, before: "a", moments: []moment{
+			{members: "a=withdrawn", want: "a+drain"},
+		}},
+		"an invalid tag is no deregistration": {with: usual, before: "a", moments: []moment{
+			{members: "a=withdrawn", edit: invalidTag, want: "a", held: "a:min_servers"},
+		}},
+		"nor is the loss of another site": {with: []setting{obeyDrains, failsOver}, before: "u.us", moments: []moment{
+			{members: "u.us=withdrawn", want: "u.us", held: "u.us:min_servers"},
+		}},
+		"it waits for a replacement only while it works": {with: usual, before: "a", moments: []moment{
+			{members: "a=withdrawn x", up: "a+", want: "a x", held: "a:not_up"},
+			{members: "a=withdrawn x", up: "a- x-", want: "a+drain x"},
+		}},
+		"an operator holds it": {with: usual, before: "a", moments: []moment{
+			{members: "a=withdrawn", orders: onHold, want: "a", held: "a:operator"},
+		}},
+	})
+}
+
+// nginx reports no health, so gossip-lbsync connects to the held servers itself.
+func TestUnreachableServersAreNotHeld(t *testing.T) {
+	t.Parallel()
+	unreachable := func(v *decide.View) { v.Unreachable = map[string][]string{"web": {"a"}} }
+	runScenarios(t, map[string]scenario{
+		"the last server": {before: "a", moments: []moment{
+			{members: "a=failed", want: "a", held: "a:min_servers"},
+			{at: 3600 * sec, members: "a=failed", want: "a", held: "a:min_servers"},
+			{at: 3600 * sec, members: "a=failed", edit: unreachable, want: ""},
+			{at: 3601 * sec, members: "a=failed", want: ""},
+		}},
+		"but not if the list of members may be wrong": {before: "a", moments: []moment{
+			{members: "a=failed", distrust: true, edit: unreachable, want: "a", held: "a:view"},
+		}},
+		"nor if HAProxy reaches it": {before: "a", moments: []moment{
+			{members: "a=failed", up: "a+", edit: unreachable, want: "a", held: "a:min_servers"},
+		}},
+		"nor if its member has returned": {before: "a", moments: []moment{
+			{members: "a", edit: unreachable, want: "a"},
+		}},
+	})
+}
+
+func TestWhichServersAreUnchecked(t *testing.T) {
+	t.Parallel()
+	for _, tt := range []struct {
+		members, up string
+		unreachable []string
+		want        int
+	}{
+		{"a", "", nil, 0},
+		{"a+drain", "", nil, 0},
+		{"a=held", "", nil, 0},
+		{"a=failed", "a+", nil, 0},
+		{"a=failed", "", nil, 1},
+		{"a=left", "", nil, 1},
+		{"a=failed", "", []string{"a", "unknown"}, 1}, // its removal is pending
+	} {
+		d := decide.New(web(lax), map[string]decide.Initial{"web": {Known: true, Last: active("a")}})
+		view := reported(tt.members, tt.up)
+		view.Unreachable = map[string][]string{"web": tt.unreachable}
+		if st, _ := d.Step(start, view, false); len(st[0].Unchecked) != tt.want {
+			t.Errorf("%+v: got %v", tt, st[0].Unchecked)
+		}
+	}
+}

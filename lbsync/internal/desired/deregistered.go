@@ -1,0 +1,42 @@
+package desired
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/service"
+	"github.com/gossip/gossip/lbsync/internal/pool"
+)
+
+// Deregistered reports whether the instance of an earlier server does not exist any more, according
+// to its live agent or to the operator of an external service. That is false for an instance that
+// merely has invalid data, or that the filters of spec do not select.
+//
+// It is also false for a server in another site. The agent drops such an instance in the same way
+// if only the link to that site has failed.
+func (x *Index) Deregistered(spec Spec, srv pool.Server) bool {
+	at, found := slices.BinarySearchFunc(x.members, srv.Member, func(m api.Member, name string) int {
+		return strings.Compare(m.Name, name)
+	})
+	if !found || srv.Site != "" {
+		return false
+	}
+	m := x.members[at]
+	if m.Status != api.StatusAlive {
+		return m.External && m.Status == api.StatusLeft // its last service was removed
+	}
+
+	all, err := published(spec, m)
+	if err != nil {
+		return false
+	}
+	selected, _ := offers(spec, m) // it also has the instance of a member that only its tags select
+
+	// The name alone is no proof: a tag such as role=web gives a server of the same name, without a port.
+	return !slices.ContainsFunc(slices.Concat(all, selected), func(i service.Instance) bool {
+		samePort := spec.PortTag != "" || cmp.Or(i.Port, spec.Port) == srv.Port
+		return serverName(m, i) == srv.Name && samePort
+	})
+}
