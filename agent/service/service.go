@@ -76,6 +76,9 @@ type Instance struct {
 	// TimedOut means that it is critical, and its checks have only timed out since they passed. It is
 	// set only for checks with just a path or a port, and only if the service sets no keep_critical.
 	TimedOut bool `json:"timed_out,omitempty"`
+	// Late means that it has KeepCritical, and still answers its HTTP checks, but after their timeout. So
+	// it is busy, and does not hang. See [Select].
+	Late bool `json:"late,omitempty"`
 	// Updating means that only an update drains it, and that it could take requests before. Status is
 	// still the real result of its checks.
 	Updating bool `json:"updating,omitempty"`
@@ -136,6 +139,7 @@ func (i Instance) Equal(o Instance) bool {
 		slices.Equal(i.Resolved, o.Resolved) &&
 		i.MaintenanceCode == o.MaintenanceCode &&
 		i.TimedOut == o.TimedOut &&
+		i.Late == o.Late &&
 		sameWeights &&
 		slices.Equal(i.Tags, o.Tags) &&
 		maps.Equal(i.Meta, o.Meta) &&

@@ -1,6 +1,9 @@
 package service
 
-import "math"
+import (
+	"math"
+	"slices"
+)
 
 // Traffic is whether an instance gets new requests.
 type Traffic string
@@ -35,6 +38,7 @@ type Decision struct {
 //   - Flapping instances get no traffic if at least half of the usable instances of their priority
 //     are steady.
 //   - If no instance is usable, critical ones with KeepCritical take their place.
+//   - Late instances serve beside the usable ones of their priority if they outnumber them.
 //
 // The tests read their cases from agenttest/situation/table.go. Other files decide the inputs:
 //
@@ -89,6 +93,7 @@ func decide(pool []*Decision) {
 		}
 	}
 	noneUsable := len(steadyMinusFlapping) == 0
+	overloaded := overloadedPriorities(pool)
 
 	// Activate each instance that may serve, and find the best (lowest) priority among them.
 	best := uint16(math.MaxUint16)
@@ -105,6 +110,8 @@ func decide(pool []*Decision) {
 			} else {
 				d.Reason += ", but no other instance can serve and keep_critical applies"
 			}
+		case d.late() && overloaded[d.Instance.Priority]:
+			d.Reason += ", but it only answers late, as most instances do"
 		case !d.State.Usable():
 			continue
 		}
@@ -119,4 +126,33 @@ func decide(pool []*Decision) {
 			d.Reason = "it is a backup, and a better priority serves"
 		}
 	}
+}
+
+func (d *Decision) late() bool {
+	return d.State == StateCritical && d.Instance.KeepCritical && d.Instance.Late
+}
+
+// overloadedPriorities returns the priorities that have usable instances, but more late ones. These
+// few would otherwise get all requests, and be overloaded in turn. A priority without a usable
+// instance is left out, so that a healthy backup takes over.
+func overloadedPriorities(pool []*Decision) map[uint16]bool {
+	if !slices.ContainsFunc(pool, (*Decision).late) {
+		return nil
+	}
+
+	usable := map[uint16]int{}
+	late := map[uint16]int{}
+	for _, d := range pool {
+		if d.State.Usable() {
+			usable[d.Instance.Priority]++
+		} else if d.late() {
+			late[d.Instance.Priority]++
+		}
+	}
+
+	overloaded := map[uint16]bool{}
+	for priority, n := range usable {
+		overloaded[priority] = late[priority] > n
+	}
+	return overloaded
 }

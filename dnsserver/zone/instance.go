@@ -37,6 +37,8 @@ func (n *node) newInstance(cfg *settings, s *Service, old *node) instance {
 	i.weight = cmp.Or(s.Share, uint32(s.Weight))
 	i.priority = s.Priority
 	switch {
+	case s.Critical && s.KeepCritical && s.Late:
+		i.rank = rankLate
 	case s.Critical && s.KeepCritical:
 		i.rank = rankKept // it gets traffic only if no other instance can serve
 	case s.Critical:

@@ -40,6 +40,8 @@ type Service struct {
 	Drain    bool     // excluded from answers
 	// KeepCritical puts a critical instance into the answers that would otherwise be empty.
 	KeepCritical bool
+	// Late instances with KeepCritical also join the usable ones of their priority if they outnumber them.
+	Late bool
 	// Flapping instances are excluded from answers if at least half of the usable instances of their
 	// priority are steady.
 	Flapping bool
@@ -56,7 +58,10 @@ func (s *Service) equal(o *Service) bool {
 	if s.Weight != o.Weight || s.Share != o.Share || s.Priority != o.Priority {
 		return false
 	}
-	if s.Critical != o.Critical || s.KeepCritical != o.KeepCritical || s.Drain != o.Drain || s.Flapping != o.Flapping {
+	if s.Critical != o.Critical || s.KeepCritical != o.KeepCritical || s.Late != o.Late {
+		return false
+	}
+	if s.Drain != o.Drain || s.Flapping != o.Flapping {
 		return false
 	}
 	return slices.Equal(s.Tags, o.Tags) && slices.Equal(s.Resolved, o.Resolved)

@@ -15,6 +15,7 @@ type rank uint8
 const (
 	rankSteady rank = iota
 	rankFlapping
+	rankLate     // like rankKept, but it still answers
 	rankKept     // critical, with KeepCritical
 	rankExcluded // never in answers
 )
@@ -61,22 +62,25 @@ func (r *ranks) add(p *entry, n int32) {
 
 // selection returns which instances get traffic: the steady ones of the best (lowest) priority that
 // has a steady or flapping instance. Flapping instances are included where they outnumber the steady
-// ones of their priority. If no priority has either kind, the critical instances with KeepCritical
-// are selected, again of their best priority.
+// ones of their priority, and late ones where they outnumber both kinds. If no priority has either kind,
+// the critical instances with KeepCritical are selected, again of their best priority.
 func (r *ranks) selection() selection {
 	// Build both possible results. Each begins with the worst priority, which visit lowers.
 	usable := upTo(rankSteady)
 	kept := upTo(rankKept)
 	anyUsable := false
 	visit := func(priority uint16, c counts) {
-		if c[rankSteady]+c[rankFlapping] > 0 {
+		if n := c[rankSteady] + c[rankFlapping]; n > 0 {
 			anyUsable = true
 			usable.priority = min(usable.priority, priority)
+			if c[rankLate] > n {
+				usable.overloaded = append(usable.overloaded, priority)
+			}
 		}
 		if c[rankFlapping] > c[rankSteady] {
 			usable.undamped = append(usable.undamped, priority)
 		}
-		if c[rankKept] > 0 {
+		if c[rankLate]+c[rankKept] > 0 {
 			kept.priority = min(kept.priority, priority)
 		}
 	}
@@ -90,6 +94,7 @@ func (r *ranks) selection() selection {
 		return kept
 	}
 	slices.Sort(usable.undamped)
+	slices.Sort(usable.overloaded)
 	return usable
 }
 
@@ -98,6 +103,8 @@ type selection struct {
 	rank     rank     // the worst rank that is selected
 	priority uint16   // the worst (highest) priority that is selected
 	undamped []uint16 // priorities with too few steady instances, so that flapping ones are selected
+	// overloaded are the priorities with too few usable instances, so that late ones are selected.
+	overloaded []uint16
 }
 
 // upTo selects the instances of all priorities up to a rank.
@@ -113,12 +120,20 @@ func (s selection) has(i instance) bool {
 	if i.priority > s.priority {
 		return false
 	}
-	return i.rank <= s.rank || (i.rank == rankFlapping && slices.Contains(s.undamped, i.priority))
+	switch {
+	case i.rank <= s.rank:
+		return true
+	case i.rank == rankFlapping:
+		return slices.Contains(s.undamped, i.priority)
+	default:
+		return i.rank == rankLate && slices.Contains(s.overloaded, i.priority)
+	}
 }
 
 // hasAny reports whether an instance of the member is selected.
 func (s selection) hasAny(p *entry) bool { return p != nil && slices.ContainsFunc(p.instances, s.has) }
 
 func (s selection) equal(o selection) bool {
-	return s.rank == o.rank && s.priority == o.priority && slices.Equal(s.undamped, o.undamped)
+	sameExceptions := slices.Equal(s.undamped, o.undamped) && slices.Equal(s.overloaded, o.overloaded)
+	return s.rank == o.rank && s.priority == o.priority && sameExceptions
 }

@@ -53,7 +53,7 @@ func TestRanks(t *testing.T) {
 func TestRanksWithPriorities(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
-		instances      string // of the members a, b, ...: steady, flapping or kept, and the priority
+		instances      string // of the members a, b, ...: steady, flapping, late or kept, and the priority
 		addresses, srv string
 	}{
 		{"s2 s1 s3", "b", "bac"},
@@ -66,12 +66,19 @@ func TestRanksWithPriorities(t *testing.T) {
 		{"k0 s1", "b", "b"},
 		{"k0 k1", "a", "ab"},
 		{"k2 k1", "b", "ba"},
+		{"l0 s0", "b", "b"},
+		{"l0 l0 s0 k0", "abc", "abc"},
+		{"l0 l0 s0 f0", "c", "c"},
+		{"l0 l0 s1", "c", "c"},
+		{"s0 l1 l1 s1", "a", "abcd"},
+		{"l0 k0", "ab", "ab"},
 	} {
 		var members []*zone.Member
 		for n, word := range strings.Fields(tt.instances) {
 			members = append(members, live(string(rune('a'+n)), fmt.Sprint("10.0.0.", n), zone.Service{
 				Name: "web", Port: 80, Priority: uint16(word[1] - '0'),
-				Flapping: word[0] == 'f', Critical: word[0] == 'k', KeepCritical: true,
+				Flapping: word[0] == 'f', Late: word[0] == 'l',
+				Critical: word[0] == 'k' || word[0] == 'l', KeepCritical: true,
 			}))
 		}
 		z := configured(t, zone.Config{Order: zone.OrderNearest}, members...)

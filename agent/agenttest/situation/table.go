@@ -21,6 +21,7 @@ var (
 	starting     = service.Instance{Status: service.Critical, Output: "no result yet"}
 	keepCritical = service.Instance{Status: service.Critical, KeepCritical: true}
 	hanging      = service.Instance{Status: service.Critical, KeepCritical: true, TimedOut: true}
+	late         = service.Instance{Status: service.Critical, KeepCritical: true, TimedOut: true, Late: true}
 	replaced     = service.Instance{Status: service.Critical, TimedOut: true}
 	flapping     = service.Instance{Flapping: true}
 
@@ -97,6 +98,26 @@ func checks() []Situation {
 			row{node: 1, instance: hanging, state: service.StateCritical, traffic: none},
 			row{node: 2, instance: hanging, state: service.StateCritical, traffic: none},
 			row{node: 3, state: service.StateServing, traffic: active},
+		),
+		build("most answer late",
+			row{node: 1, instance: late, state: service.StateCritical, traffic: active},
+			row{node: 2, instance: late, state: service.StateCritical, traffic: active},
+			row{node: 3, state: service.StateServing, traffic: active},
+			row{node: 4, instance: hanging, state: service.StateCritical, traffic: none},
+		),
+		build("half answer late",
+			row{node: 1, instance: late, state: service.StateCritical, traffic: none},
+			row{node: 2, state: service.StateServing, traffic: active},
+		),
+		build("all answer late while a backup passes",
+			row{node: 1, instance: late, state: service.StateCritical, traffic: none},
+			row{node: 2, instance: late, state: service.StateCritical, traffic: none},
+			row{node: 3, tag: "8080,p=1", state: service.StateServing, traffic: active},
+		),
+		build("all answer late beside a warning weight of 0",
+			row{node: 1, instance: late, state: service.StateCritical, traffic: active},
+			row{node: 2, instance: late, state: service.StateCritical, traffic: active},
+			row{node: 3, instance: weighted(service.Warning, 0, 1, 0), state: service.StateDraining, traffic: none},
 		),
 		build("the successor of a hanging primary drains",
 			row{node: 1, instance: replaced, state: service.StateCritical, traffic: none},

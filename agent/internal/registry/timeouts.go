@@ -1,6 +1,7 @@
 package registry
 
 import (
+	"slices"
 	"strings"
 	"time"
 
@@ -12,9 +13,9 @@ import (
 // A timeout alone does not empty a service. The agent of the instance decides that, and publishes it as
 // KeepCritical. So readers need no memory: those that restart answer alike.
 
-// timeoutKeep is how long after its last pass such an instance can get traffic. In a burst of requests,
-// the checks wait in the queues of all instances at once, and slow answers would turn into an outage
-// (TestHangingInstances).
+// timeoutKeep is how long after its last pass or late answer such an instance can get traffic. In a burst
+// of requests, the checks wait in the queues of all instances at once, and slow answers would turn
+// into an outage (TestHangingInstances).
 const timeoutKeep = 5 * time.Minute
 
 // keepTimedOut marks a critical instance whose checks have only timed out. It keeps the instance as a
@@ -44,6 +45,13 @@ func passedBeforeTimeouts(checks []Check) (passed time.Time) {
 		}
 	}
 	return passed
+}
+
+// answersLate reports whether a check is critical, and each such check of the service still gets late
+// answers. The instance is then busy, and does not hang.
+func answersLate(checks []Check) bool {
+	notLate := func(c Check) bool { return c.Result.Status == service.Critical && !c.Late }
+	return !passedBeforeTimeouts(checks).IsZero() && !slices.ContainsFunc(checks, notLate)
 }
 
 // keptUntil returns when time ends Instance.KeepCritical.

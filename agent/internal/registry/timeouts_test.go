@@ -15,7 +15,9 @@ import (
 func TestTimeouts(t *testing.T) {
 	t.Parallel()
 	const path = `"check":{"http":"/","interval":"2s"}`
-	results := map[string]service.Status{"pass": service.Passing, "error": service.Critical, "hang": check.TimedOut}
+	results := map[string]service.Status{
+		"pass": service.Passing, "error": service.Critical, "hang": check.TimedOut, "late": check.Late,
+	}
 	replica := func(status service.Status) *view.Snapshot {
 		return &view.Snapshot{Members: []*view.Member{{Name: "b", Registered: []service.Instance{{ID: "web", Name: "Web", Status: status}}}}}
 	}
@@ -44,6 +46,18 @@ func TestTimeouts(t *testing.T) {
 		{path + `,"keep_critical":"0s"`, "restart pass hang", false},
 		{path + `,"keep_critical":"1m"`, "pass hang 1m", false},
 		{path + `,"keep_critical":"1h"`, "restart pass hang promotion 10m", true},
+		{path, "pass late 8m", true},
+		{path, "late", false},
+		{path, "pass error late", false},
+		{path, "pass late 8m hang 4m50s", true},
+		{path, "pass late 8m hang 4m58s", false},
+		{path, "pass hang 6m late", true},
+		{path, "pass late promotion late", true},
+		{path, "pass late promotion hang", false},
+		{path + `,"weights":{"passing":1,"warning":0}`, "pass late", true},
+		{path + `,"keep_critical":"0s"`, "pass late", false},
+		{path + `,"keep_critical":"1h"`, "pass late", true},
+		{`"checks":[{"http":"/","interval":"2s"},{"ttl":"1m","status":"passing"}]`, "pass 1m late", false},
 	} {
 		onNode(t, fmt.Sprint(n, " ", tt.steps), func(n *node) {
 			var result atomic.Value
@@ -66,8 +80,9 @@ func TestTimeouts(t *testing.T) {
 			}
 			n.lock.Lock()
 			defer n.lock.Unlock()
-			if i := n.instances[0]; i.Status != service.Critical || i.KeepCritical != tt.kept {
-				n.t.Errorf("got %+v, want KeepCritical %t", i, tt.kept)
+			late := tt.kept && result.Load() == check.Late
+			if i := n.instances[0]; i.Status != service.Critical || i.KeepCritical != tt.kept || i.Late != late || i.Weight == 0 {
+				n.t.Errorf("got %+v, want KeepCritical %t and Late %t", i, tt.kept, late)
 			}
 		})
 	}

@@ -19,8 +19,10 @@ const (
 // loadFaults weigh the rule for checks that time out. A change that helps in one of them tends to
 // harm in another, so run them together.
 var loadFaults = withFourServers([]fault{
-	{name: "overload-steady", effect: static.Overload, on: allServers, begin: crowd, lasts: 135 * time.Second},
-	{name: "overload-150", effect: static.Overload, on: allServers, begin: overload, lasts: 100 * time.Second},
+	// It outlasts the five minutes for which a pass keeps an instance that times out.
+	{name: "overload-steady-long", effect: static.Slow, on: allServers, begin: crowd, lasts: 8 * time.Minute},
+	{name: "overload-steady", effect: static.Slow, on: allServers, begin: crowd, lasts: 135 * time.Second},
+	{name: "overload-150", effect: static.Slow, on: allServers, begin: overload, lasts: 100 * time.Second},
 	{name: "slow-1-of-4", effect: static.Slow, on: oneHost, begin: slowDown, lasts: 70 * time.Second},
 	{name: "hang-1-of-4", effect: static.Down, on: oneHost, begin: cause(serversHung), lasts: 70 * time.Second},
 	{name: "hang-3-of-4", effect: static.Down, on: threeServers, begin: cause(serversHung), lasts: 70 * time.Second},

@@ -17,6 +17,7 @@ func TestOverload(t *testing.T) {
 		"crashed":  {Status: service.Critical},
 		"stopping": {Status: service.Critical, Drain: true},
 		"hung":     {Status: service.Critical, KeepCritical: true, TimedOut: true},
+		"late":     {Status: service.Critical, KeepCritical: true, TimedOut: true, Late: true},
 		"slow":     {Status: service.Critical, KeepCritical: true, TimedOut: true, Flapping: true},
 	}
 	for _, tt := range []struct {
@@ -25,6 +26,9 @@ func TestOverload(t *testing.T) {
 	}{
 		{"healthy slow slow", codes.ServiceDegraded, true},
 		{"healthy slow", codes.ServiceDegraded, true},
+		{"healthy late", codes.ServiceDegraded, true},
+		{"healthy late late", codes.ServiceDegraded, true},
+		{"late late", codes.ServiceDown, true},
 		{"slow slow", codes.ServiceDown, true},
 		{"hung hung", codes.ServiceDown, true},
 		{"healthy hung", codes.ServiceDegraded, false},

@@ -88,16 +88,13 @@ func (l *List) addServices(members []api.Member, deploys Deploys) {
 	l.addUnchecked(members, instances)
 }
 
-// overloadAdvice names two settings that spread the requests evenly. Each has a price, so neither is a
-// default.
-const overloadAdvice = "its checks time out, so it may be overloaded: add instances, " +
-	"or raise the `timeout` of the check (a hung instance then gets requests for that long), " +
-	"or set `balance = \"leastconn\"` for HAProxy (an instance that answers errors at once then gets most requests)"
+const overloadAdvice = "its checks time out, so it may be overloaded: add instances"
 
-// suggestsOverload reports whether an instance times out repeatedly, or must serve although it times out.
+// suggestsOverload reports whether an instance answers late, times out repeatedly, or must serve although
+// it times out.
 func suggestsOverload(d service.Decision) bool {
 	timesOut := d.State == service.StateCritical && d.Instance.TimedOut
-	return timesOut && (d.Instance.Flapping || d.Traffic == service.TrafficActive)
+	return timesOut && (d.Instance.Late || d.Instance.Flapping || d.Traffic == service.TrafficActive)
 }
 
 // hasOwnProblem reports whether an instance is unhealthy or in maintenance. If only its member has

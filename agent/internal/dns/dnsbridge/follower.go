@@ -75,6 +75,7 @@ func convertInstance(n service.Node, i service.Instance) zone.Service {
 		Tags:         i.Tags,
 		Critical:     state == service.StateCritical,
 		KeepCritical: i.KeepCritical,
+		Late:         i.Late,
 		Flapping:     state == service.StateFlapping,
 		Drain:        !state.Usable() && state != service.StateCritical,
 	}

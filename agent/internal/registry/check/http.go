@@ -1,6 +1,7 @@
 package check
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -49,6 +50,15 @@ func newHTTPRequest(ctx context.Context, c definition.Check) (*http.Request, err
 	return req, nil
 }
 
+// describeHTTP returns how the output of an HTTP check begins.
+func describeHTTP(c definition.Check) string {
+	what := "HTTP " + cmp.Or(c.Method, http.MethodGet)
+	if target, err := url.Parse(c.HTTP); err == nil {
+		what += " " + redactedURL(target)
+	}
+	return what
+}
+
 // requestHTTP runs an HTTP check once. A status of 2xx passes, 429 is a warning, and others are
 // critical. The exception is a redirect to another host that was not followed: it passes, unless
 // the check allows only local redirects. It also returns the answer for a smoke test, without Passes.
@@ -58,7 +68,7 @@ func requestHTTP(ctx context.Context, c definition.Check, dial Dial) (outcome, P
 		return outcome{service.Critical, "the URL or method is not valid"}, Page{}
 	}
 
-	what := "HTTP " + req.Method + " " + redactedURL(req.URL)
+	what := describeHTTP(c)
 	client := newClient(ctx, c, dial, func(p *http.Protocols) { p.SetHTTP1(true) })
 	hops := redirects{check: c}
 	client.CheckRedirect = hops.follow

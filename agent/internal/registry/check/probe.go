@@ -44,7 +44,7 @@ func failed(ctx context.Context, what string, err error) outcome {
 
 // run runs a check once, and returns at its timeout at the latest.
 func (r *Runner) run(ctx context.Context, c definition.Check) outcome {
-	ctx, cancel := strain.WithTimeout(ctx, c.Timeout, fmt.Errorf("no complete answer within %v", c.Timeout))
+	ctx, cancel := strain.WithTimeout(ctx, c.Timeout, timeoutCause(c))
 	defer cancel()
 
 	switch c.Type {

@@ -51,9 +51,11 @@ type Result struct {
 	Skipped  time.Time
 	// Redirected means that the last run has passed with only a redirect to another host.
 	Redirected bool
-	// Passed is when the last passing run began, for a check with only a path or a port. It is zero after
-	// any failure but a timeout, after Remeasure, and after a restart.
+	// Passed is when the last passing or late run began, for a check with only a path or a port. It is
+	// zero after any failure but a timeout, after Remeasure, and after a restart.
 	Passed time.Time
+	// Late means that the last failure was a passing answer after the timeout.
+	Late bool
 	// PortClosed means that the check is critical only because its script warns while the port of its
 	// service is closed. Output has only what the script has printed.
 	PortClosed bool
@@ -91,6 +93,7 @@ type Runner struct {
 	life    context.Context
 	stop    context.CancelFunc
 	lanes   lanes
+	open    chan struct{} // one for each open request of a pipeline
 	running sync.WaitGroup
 	runs    atomic.Uint64
 
@@ -115,6 +118,8 @@ type check struct {
 	result  Result
 	port    portTest // only the present run uses it, without the lock
 
+	pipeline *pipeline // nil unless a run of an HTTP check is under way or due
+
 	// Of a ttl check.
 	timerSet, expires time.Time     // when the timer was set, and when it is due
 	lost              time.Duration // how long the agent was paused since the timer was set
@@ -127,7 +132,7 @@ type check struct {
 
 // New returns a Runner without checks.
 func New(cfg Config) *Runner {
-	r := &Runner{cfg: cfg, checks: map[string]*check{}, lanes: newLanes()}
+	r := &Runner{cfg: cfg, checks: map[string]*check{}, lanes: newLanes(), open: make(chan struct{}, maxOpen)}
 	r.probe = r.run
 	if cfg.Simulate != nil {
 		r.probe = func(_ context.Context, c definition.Check) outcome { return outcome{status: cfg.Simulate(c.Name)} }
@@ -194,6 +199,7 @@ func (r *Runner) add(def definition.Check, was *check) {
 func (c *check) end() {
 	c.removed = true
 	c.timer.Stop()
+	c.dropPipeline()
 	if c.cancel != nil {
 		c.cancel()
 	}
@@ -348,6 +354,7 @@ func (r *Runner) start(c *check) {
 	defer cancel()
 	c.cancel = cancel
 	lane := r.lanes.of(c.def, c.pace) // limits how many checks run at once
+	pipeline := r.pipelineOf(c)
 	r.running.Add(1)
 	defer r.running.Done()
 	r.mu.Unlock()
@@ -355,6 +362,10 @@ func (r *Runner) start(c *check) {
 	var out outcome
 	var took time.Duration
 	lane.run(ctx, func() {
+		if pipeline != nil {
+			out, took = pipeline.run(ctx)
+			return
+		}
 		began := time.Now()
 		out = r.probe(ctx, c.def)
 		if r.cfg.Simulate == nil {
@@ -377,6 +388,7 @@ func (r *Runner) start(c *check) {
 	}
 	if out.status == notStarted {
 		// The agent lacked resources, which says nothing about the service.
+		c.dropPipeline()
 		r.skip(c, out.output)
 		return
 	}
@@ -390,7 +402,12 @@ func (r *Runner) start(c *check) {
 		out.status = service.Passing
 	}
 	r.set(c, out.status, out.output)
-	c.timer.Reset(c.next(took))
+
+	pause := c.next(took)
+	if c.continuePipeline(out.status, pause) {
+		pause = 0
+	}
+	c.timer.Reset(pause)
 }
 
 // next returns how long to wait for the next run.
@@ -416,7 +433,7 @@ func (r *Runner) set(c *check, runStatus service.Status, output string) {
 	obstacleEnded := c.result.Obstacle != "" // the agent had been unable to run the check
 
 	raw := runStatus
-	if runStatus == TimedOut || runStatus == PortClosed {
+	if runStatus == TimedOut || runStatus == Late || runStatus == PortClosed {
 		raw = service.Critical
 	}
 	c.result.Raw = raw
@@ -450,7 +467,8 @@ func (c *check) reportOutdated(now time.Time) bool {
 	stateDiffers := c.result.Status != c.reported.Status ||
 		c.result.Redirected != c.reported.Redirected ||
 		c.result.PortClosed != c.reported.PortClosed ||
-		c.result.TimedOut() != c.reported.TimedOut()
+		c.result.TimedOut() != c.reported.TimedOut() ||
+		!c.result.LatePass().Equal(c.reported.LatePass())
 	outputDue := c.result.Output != c.reported.Output && now.Sub(c.reportedAt) >= outputDelay
 	return neverReported || stateDiffers || outputDue
 }

@@ -2,6 +2,7 @@ package check
 
 import (
 	"context"
+	"fmt"
 	"time"
 
 	"github.com/gossip/gossip/agent/internal/registry/definition"
@@ -22,16 +23,40 @@ func unanswered(ctx context.Context, c definition.Check, what string, err error)
 	return o
 }
 
+func timeoutCause(c definition.Check) error {
+	return fmt.Errorf("no complete answer within %v", c.Timeout)
+}
+
 // TimedOut reports whether the check is critical, and has only timed out since it passed.
 func (r Result) TimedOut() bool { return r.Status == service.Critical && !r.Passed.IsZero() }
 
-// notePass updates Result.Passed after a run, whose status the tracker already has.
+// LatePass returns Passed if the check is critical, but still answers after its timeout. Otherwise it
+// returns the zero time.
+func (r Result) LatePass() time.Time {
+	if r.Late && r.TimedOut() {
+		return r.Passed
+	}
+	return time.Time{}
+}
+
+// notePass updates Result.Passed and Result.Late after a run, whose status the tracker already has.
 func (c *check) notePass(now time.Time, run service.Status) {
+	began := now.Add(-c.result.Took)
 	switch {
 	case !c.def.AtInstance, run == service.Critical:
 		// Only a check of the instance keeps the time, and only until a failure other than a timeout.
 		c.result.Passed = time.Time{}
-	case run != TimedOut && c.tracker.status != service.Critical:
-		c.result.Passed = now.Add(-c.result.Took)
+		c.result.Late = false
+	case run == TimedOut:
+		c.result.Late = false
+	case run == Late:
+		// It renews a pass, or a steady overload would empty the service after five minutes.
+		c.result.Late = !c.result.Passed.IsZero()
+		if c.result.Late {
+			c.result.Passed = began
+		}
+	case c.tracker.status != service.Critical:
+		c.result.Passed = began
+		c.result.Late = false
 	}
 }

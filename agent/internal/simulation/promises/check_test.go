@@ -59,10 +59,10 @@ func (m *model) check(o *member, r reading) []violation {
 }
 
 // checkAgreement compares an answer with that of HTTP, which has both ports and addresses. But
-// keep_critical has no effect on HTTP.
+// keep_critical and late answers have no effect on HTTP.
 func (v *verdict) checkAgreement(a answer, all []answer) {
 	reference := readerHTTP
-	if a.kept {
+	if a.kept || a.late {
 		reference = readerWatcher
 	}
 	for _, b := range all {
@@ -81,6 +81,9 @@ func (f *facts) shownBy(a answer) history {
 	}
 	if a.kept {
 		return f.kept
+	}
+	if a.late {
+		return f.late
 	}
 	return f.qualifies
 }

@@ -18,7 +18,7 @@
 //     addresses, names and keys. Writes, new hosts and kills come at the worst moment, steps are
 //     forgotten, and keys are wrong. Operators adopt, merge and join.
 //   - 19 %, services with ttl and HTTP checks: hosts are switched off one by one or at once, the gossip
-//     port is closed, checks time out, and primaries return as standbys.
+//     port is closed, checks time out, and primaries return as standbys. Only testdata has late answers.
 //   - 20 %, entries and events: addresses are reused, stores are full, and hosts are away for weeks.
 //   - 20 %, good and bad rollouts of one key: hosts have up to six checks, with standbys, warnings,
 //     long intervals, new IDs and missing handlers. Operators pause, approve, abort, repeat, undo,

@@ -191,7 +191,7 @@ type member struct {
 }
 
 // facts are what answers may say about a port, if its member is alive.
-type facts struct{ exists, qualifies, kept history }
+type facts struct{ exists, qualifies, kept, late history }
 
 // off returns whether nothing takes the whole host out of traffic.
 func (m *member) off() truth { return min(m.switches.off(), not(m.catchUp.held)) }
@@ -203,10 +203,12 @@ func (m *member) record() {
 		i := &m.instances[slot]
 		open := min(m.off(), i.off(), max(not(i.checked), i.result()))
 		kept := min(m.off(), i.off(), i.kept())
+		late := no
 		if slot == tagSlot {
 			open, kept = m.off(), m.off()
 		} else if slot == polledSlot {
 			kept = min(open, max(m.polled(), m.timedOut()))
+			late = min(open, m.answersLate())
 			open = min(open, m.polled())
 		}
 		for version, defined := range i.defined {
@@ -218,6 +220,7 @@ func (m *member) record() {
 				f.exists.record(defined)
 				f.qualifies.record(min(defined, open, known(version != idleVersion)))
 				f.kept.record(min(defined, kept, known(version != idleVersion)))
+				f.late.record(min(defined, max(open, late), known(version != idleVersion)))
 			}
 		}
 	}

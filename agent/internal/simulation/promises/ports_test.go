@@ -30,7 +30,7 @@ const (
 
 // programs is the true state of the instances on a host. They do not depend on its agent.
 type programs struct {
-	state      string    // up, standby, hung or down; "" is up
+	state      string    // up, standby, late, hung or down; "" is up
 	fit        history   // polledCheck would pass
 	silent     bool      // the host has no power
 	booted     time.Time // when it last got it back
@@ -77,13 +77,14 @@ type portTable struct {
 	states [maxHosts][maxHosts]portState // by origin and target
 	fit    [maxHosts]bool
 	hung   [maxHosts]bool
+	late   [maxHosts]bool
 }
 
 func (w *world) wirePorts() {
 	var t portTable
 	for i, m := range w.machines {
 		t.addrs[i], t.fit[i] = m.addr.Addr(), m.state == "" || m.state == "up"
-		t.hung[i] = m.state == "hung"
+		t.hung[i], t.late[i] = m.state == "hung", m.state == "late"
 		m.fit.record(known(t.fit[i]))
 		for j, target := range w.machines {
 			t.states[i][j] = w.model.port(m.member, target.member)
@@ -132,6 +133,8 @@ func (w *world) checker(h int, server *site) func(string) service.Status {
 			return service.Passing
 		case w.ports.table.Load().hung[h]:
 			return check.TimedOut
+		case w.ports.table.Load().late[h]:
+			return check.Late
 		}
 		return service.Critical
 	}

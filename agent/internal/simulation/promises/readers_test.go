@@ -41,6 +41,7 @@ type answer struct {
 	reader, service string
 	failed          bool // the agent reported an error
 	kept            bool // no instance passes, so keep_critical applies
+	late            bool // instances that answer late serve beside those that pass
 	stale           bool // by DNS: it is marked as the last known one
 	ports           []port
 	addrs           []string
@@ -76,6 +77,8 @@ func (p *process) read(services []string, warnings bool) reading {
 		passing := p.readHealth(name, "", warnings)
 		srv, a := p.askDNS(readerSRV, name, ".service", dnsmessage.TypeSRV), p.askDNS(readerA, name, ".service", dnsmessage.TypeA)
 		srv.kept, a.kept = len(passing.ports) == 0, len(passing.ports) == 0
+		srv.late = choose(view, name).late
+		a.late = srv.late
 		r.answers = append(r.answers, passing, srv, a)
 	}
 	return r
@@ -125,6 +128,12 @@ func choose(view client.View, name string) answer {
 	chosen = slices.DeleteFunc(chosen, func(c candidate) bool { return !c.steady && 2*steady[c.Priority] >= usable[c.Priority] })
 	if a.kept = len(chosen) == 0; a.kept {
 		chosen = slices.DeleteFunc(open, func(c candidate) bool { return !c.KeepCritical })
+	} else {
+		// Only polledSlot can answer late, and it is never a backup.
+		late := slices.DeleteFunc(open, func(c candidate) bool { return !c.Late })
+		if a.late = usable[0] > 0 && len(late) > usable[0]; a.late {
+			chosen = append(chosen, late...)
+		}
 	}
 	for _, c := range chosen {
 		if !slices.ContainsFunc(chosen, func(better candidate) bool { return better.Priority < c.Priority }) {

@@ -51,7 +51,7 @@ var actions = map[string]func(*world, step){
 
 	"scalein":    eachHost((*world).scaleIn),     // HOSTS lose power one by one
 	"forceleave": eachHost((*world).forceLeave),  // HOST [prune]
-	"programs":   eachHost((*world).setPrograms), // HOSTS up|standby|hung|down: a standby listens, but fails its check
+	"programs":   eachHost((*world).setPrograms), // HOSTS up|standby|late|hung|down: a standby listens, but fails its check
 
 	"found":    eachHost((*world).refound), // HOST: if all invited hosts with the entries may be lost
 	"identify": (*world).identify,          // name|key: of the second cluster

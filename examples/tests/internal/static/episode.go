@@ -27,7 +27,6 @@ const (
 	ClockJump
 	NoProof   // nothing shows that only one agent has stopped
 	Forgotten // reconnect_timeout is Forget
-	Overload  // queues grow, so that the checks of some instances time out before those of others
 	Shutdown  // the host has drained and stopped its agent before the fault
 	TakenOut  // by a drain or a maintenance
 	Stall     // not injected: the machine gave the drill no processor time

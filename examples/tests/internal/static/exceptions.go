@@ -151,13 +151,6 @@ var exceptions = []exception{
 		},
 	},
 	{
-		name: "Uneven load",
-		rows: []Row{HAProxy, Nginx, Service},
-		applies: func(q Request, e, _ Episode) bool {
-			return e.is(Overload) && e.during(q, 0, 0) && q.End-q.Start >= ClientTimeout // never an error at once
-		},
-	},
-	{
 		name: "End of a hold",
 		rows: checked,
 		applies: func(q Request, e, _ Episode) bool {

@@ -51,7 +51,7 @@ func TestCompare(t *testing.T) {
 		{"an exception ends", Database, NoAgent, n(".", 51) + "x", "", true, ""},
 		{"excepted failures of the twin excuse no others", Database, NoAgent, n("x", 52), n("x", 9), true, "No local agent"},
 		{"an exception for errors excuses no loss", Primary, Down, n(".", 41) + "l", "", true, ""},
-		{"overload excuses no quick error", HAProxy, Overload, ".x", "", true, ""},
+		{"slow servers excuse no error", HAProxy, Slow, ".x", "", true, ""},
 	} {
 		episodes := []Episode{{Effect: tt.effect, Hosts: []string{Edge}, Ending: 40 * time.Second, Ended: 40 * time.Second}}
 		r := Compare(tt.row, requests(tt.gossip, tt.twin), episodes)
