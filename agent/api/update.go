@@ -166,7 +166,7 @@ type BalancerAnswer struct {
 	// Hosts, in the answer to a question with Report, are the host names that it passes to services.
 	Hosts *List[string] `codec:",omitempty"`
 	// Remains, without Done, is how long a drained instance still keeps its keys and its requests. A
-	// drain that may not wait so long fails at once. 0 means unknown.
+	// drain that may not wait so long fails at once. 0 means unknown, and over a year means for ever.
 	Remains time.Duration `codec:",omitempty"`
 }
 

@@ -114,6 +114,8 @@ func TestStoredAnnouncedRings(t *testing.T) {
 		h := lb.hosts[0]
 		h.cli("tags", "-delete=svc:store").ok(t)
 		h.register("store")
+		const block = `service "store" {`
+		write(t, lb.dir, "lbsync.hcl", strings.Replace(read(t, lb.dir, "lbsync.hcl"), block, block+"\ndrain { timeout = \"2m\" }", 1))
 		const show, want = "service show -format=json store", `"keys_move_after_seconds": 120`
 
 		stop := lb.start(writer)

@@ -35,8 +35,7 @@ type twin struct {
 	operator sync.WaitGroup           // commands that run in the background
 	crowded  atomic.Bool              // a crowd of users replaces the steady requests
 
-	nameServer   string // the address that clients ask, on their own host
-	defaultDrain bool   // the ring of Redis lacks the drain.timeout of the recipe
+	nameServer string // the address that clients ask, on their own host
 
 	mu     sync.Mutex       // guards the fields below, and the pairs of the routes
 	work   time.Duration    // how long a server works on each new HTTP request

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"os"
 	"slices"
 	"strings"
 	"time"
@@ -23,8 +24,8 @@ const (
 var advantages = []fault{
 	{name: "address-reused-late", on: oneHost, begin: reuseAddress(beyondHold), rows: webAndDatabase},
 	{name: "address-reused", on: oneHost, begin: reuseAddress(faultTime), rows: webAndDatabase},
-	{name: "cache-leaves", on: oneHost, begin: retireCache(leaveCluster), rows: ringRows, prepare: useDefaultDrain},
-	{name: "cache-drains", on: oneHost, begin: retireCache(drainServices), rows: ringRows, prepare: useDefaultDrain},
+	{name: "cache-leaves", on: oneHost, begin: retireCache(leaveCluster), rows: ringRows},
+	{name: "cache-removed", on: oneHost, begin: retireCache(removeServices), rows: ringRows},
 	{name: "two-hang", on: allServers, begin: hangTwo, rows: webRows},
 	{
 		name:  "site-hangs",
@@ -123,6 +124,13 @@ func drainServices(t *twin, m *machine) {
 	}
 }
 
+func removeServices(t *twin, m *machine) {
+	for _, r := range t.routes {
+		t.must(os.Remove(t.path(m.host, configDir+"/"+r.service+".hcl")))
+	}
+	t.gossip(m.host, "reload")
+}
+
 func leaveCluster(t *twin, m *machine) { t.gossip(m.host, "leave") }
 
 // replacePrimary returns a fault in which a replica is promoted while the old primary still takes
@@ -153,9 +161,7 @@ func replacePrimary(hang func(*twin, []*machine) func()) func(*twin, []*machine)
 	}
 }
 
-func useDefaultDrain(t *twin) { t.defaultDrain = true }
-
-// retireCache lets a cache leave or drain, and waits until it is out of all rings. When its servers
+// retireCache lets a cache leave or lose its service, and waits until it is out of all rings. When its servers
 // then stop, no request may fail.
 func retireCache(retire func(*twin, *machine)) func(*twin, []*machine) func() {
 	return func(t *twin, on []*machine) func() {

@@ -285,14 +285,7 @@ func (t *twin) ringTarget(r *route) string {
 			t.must(fmt.Errorf("the recipe for a cache cluster lacks %s", change[0]))
 		}
 	}
-	target := strings.NewReplacer(changes...).Replace(recipe)
-
-	// The text of the recipe adds a setting for Redis.
-	if r.row == static.Redis && !t.defaultDrain {
-		drain := regexp.MustCompile(`drain { timeout = "\w+" }`).FindString(t.read("docs/guide/recipes.md"))
-		target = strings.Replace(target, `service "redis" {}`, "service \"redis\" {\n  "+drain+"\n}", 1)
-	}
-	return target
+	return strings.NewReplacer(changes...).Replace(recipe)
 }
 
 // startFixedRing starts twemproxy with a copy of the first ring, so a key has one server on both sides.

@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// slowStop outlasts the two minutes for which a drained cache stays on its ring.
+// slowStop outlasts the two minutes for which a removed cache stays on its ring.
 const slowStop = 140 * time.Second
 
 // durableRedis confirms a write only when it is on the disk.
@@ -63,7 +63,6 @@ func (c *cluster) combinedRecipes() {
 	site.deploy("v1", "echo v1 >index.html")
 	c.run(edge, "sudo gossip deploy mailer v1 -watch 1s")
 
-	// Without the recipe's drain.timeout, which would hide that a shutdown counts as a drain.
 	c.run(edge, "sudo gossip-lbsync init haproxy -service site -listen :80")
 	c.run(edge, "sudo systemctl enable nutcracker\n"+c.adapt(recipes, `target "twemproxy"`,
 		`source "gossip" {}`, "", `"memcached"`, `"redis"`, `pool "mc" {`, "pool \"redis\" {\nredis = true", `"400"`, `"2500"`))

@@ -4,6 +4,7 @@ package programs_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -18,7 +19,7 @@ import (
 
 // redisRingConfig takes the agent, settings of the service, and the ports of statistics and pool.
 const redisRingConfig = `
-state_dir = "state"
+state_dir = "lbsync-state"
 source "gossip" {
   address = %q
   settle  = "0s"
@@ -49,6 +50,7 @@ type redisRing struct {
 	stage       *harness.Stage
 	a, b        *harness.Agent // gossip-lbsync uses b
 	stats, pool string         // ports
+	daemon      *harness.Process
 }
 
 func startRedisRing(t *testing.T, settings string) *redisRing {
@@ -61,9 +63,9 @@ func startRedisRing(t *testing.T, settings string) *redisRing {
 	script := string(must(os.ReadFile("twemproxy/restart"))(t))
 	must(r.stage.Write("restart", strings.ReplaceAll(script, "22222", r.stats)))(t)
 	r.configure(settings)
-	daemon := must(r.stage.Start("gossip-lbsync", "gossip-lbsync", "run", "-config", "lbsync.hcl"))(t)
+	r.startDaemon()
 	t.Cleanup(func() {
-		daemon.Stop()
+		r.daemon.Stop()
 		if pid, err := strconv.Atoi(strings.Join(lines(r.stage.Path("nutcracker.pid")), "")); err == nil {
 			_ = syscall.Kill(pid, syscall.SIGKILL)
 		}
@@ -85,6 +87,31 @@ func (r *redisRing) startMember(name string, args ...string) *harness.Agent {
 	services := `{"services": [{"name": "redis", "port": ` + port + `}, {"name": "other", "port": ` + port + `}]}`
 	args = append(args, "-config-file="+must(r.stage.Write(name+".json", services))(r.T))
 	return startAgent(r.ctx, r.T, r.stage, harness.AgentConfig{Name: name, Args: args})
+}
+
+func (r *redisRing) startDaemon() {
+	r.daemon = must(r.stage.Start("gossip-lbsync", "gossip-lbsync", "run", "-config", "lbsync.hcl"))(r.T)
+}
+
+// replaceProxy starts gossip-lbsync again without its state and its file, as on a new proxy.
+func (r *redisRing) replaceProxy() {
+	r.daemon.Stop()
+	if err := errors.Join(os.RemoveAll(r.stage.Path("lbsync-state")), os.Remove(r.stage.Path("pools.yml"))); err != nil {
+		r.Fatal(err)
+	}
+	r.startDaemon()
+	eventually(r.ctx, r.T, func() error { return r.stage.InSync(r.ctx, "lbsync.hcl") })
+}
+
+// awaitState waits until the agent of the proxy lists a Redis in a state.
+func (r *redisRing) awaitState(state string) {
+	eventually(r.ctx, r.T, func() error {
+		got := must(r.stage.Run(r.ctx, nil, "gossip", "service", "ls", "-rpc-addr="+r.b.RPC, "-all", "redis"))(r.T)
+		if !strings.Contains(got.Stdout, state) {
+			return fmt.Errorf("got %+v", got)
+		}
+		return nil
+	})
 }
 
 func (r *redisRing) configure(settings string) {
@@ -129,8 +156,8 @@ func (r *redisRing) count(command, reply string) (n int) {
 	return n
 }
 
-func TestDrainOfRedisWarns(t *testing.T) {
-	r := startRedisRing(t, "")
+func TestDrainWithATimeoutWarns(t *testing.T) {
+	r := startRedisRing(t, `drain { timeout = "2m" }`)
 	r.expect("drain on -wait", 1, `(?s)moves the keys of redis.*drain.timeout \(2m0s\).*without -wait`)
 	for _, order := range []string{"drain", "maintenance"} {
 		r.expect(order+" other on", 0, "^$")
@@ -157,21 +184,48 @@ func TestDrainRetiresRedis(t *testing.T) {
 }
 
 // TestRingKeepsInterruptedServers of gossip-lbsync has longer drains, in virtual time.
-func TestRecipeKeepsKeysOfRedis(t *testing.T) {
-	page := must(os.ReadFile("../docs/guide/recipes.md"))(t)
-	setting := regexp.MustCompile("(?s)## A cache cluster.*?`(drain \\{.*?)`").FindSubmatch(page)[1]
-	r := startRedisRing(t, string(setting))
-	r.expect("drain on -wait -balancer-timeout=9m", 1, `drain.timeout \(24h0m0s\).*without -wait`)
-	r.expect("drain on", 0, "^$")
-	r.count("INCR", "1")
-	r.expect("drain off -wait", 0, "1 load balancer confirms")
-	if kept := r.count("GET", "1"); kept != ringKeys {
-		t.Errorf("%d of %d writes are kept", kept, ringKeys)
+func TestDrainKeepsKeysOfRedis(t *testing.T) {
+	r := startRedisRing(t, "")
+	r.expect("drain on -wait -balancer-timeout=9m", 1, "remove the service")
+	r.expect("drain other on -wait", 0, "")
+	r.expect("drain other off", 0, "^$")
+	if got := must(r.stage.Run(r.ctx, nil, "gossip-lbsync", "drain", "-config=lbsync.hcl", "redis", "a"))(t); got.Code != 1 {
+		t.Errorf("got %+v", got)
 	}
 
-	// To retire a server, the operator lowers the timeout.
-	r.expect("drain on -wait -force -balancer-timeout=1s", 0, "stays on the ring")
-	r.configure(`drain { timeout = "0s" }`)
-	must(r.stage.Run(r.ctx, nil, "gossip-lbsync", "reload", "-config=lbsync.hcl"))(t)
-	r.awaitServers(1)
+	// Each write must reach the value of the one before.
+	r.count("INCR", "1")
+	for n, order := range []string{"drain", "maintenance"} {
+		r.expect(order+" on", 0, "^$")
+		r.awaitState(order)
+		r.replaceProxy()
+		if kept := r.count("INCR", strconv.Itoa(n+2)); kept != ringKeys {
+			t.Errorf("%s: a new proxy finds %d of %d keys", order, kept, ringKeys)
+		}
+		r.expect(order+" off", 0, "^$")
+	}
+	r.expect("drain off -wait", 0, "1 load balancer confirms")
+	if kept := r.count("GET", "3"); kept != ringKeys {
+		t.Errorf("%d of %d keys have all writes", kept, ringKeys)
+	}
+
+	// The drain of a reboot is confirmed.
+	r.expect("pre-stop", 0, "1 load balancer confirms that redis gets no traffic")
+}
+
+// Only the agent fails, so its Redis still shows which keys it gets.
+func TestNewProxyKeepsKeysOfAFailedRedis(t *testing.T) {
+	r := startRedisRing(t, "")
+	r.startMember("c", "-join="+r.a.Gossip) // or b would appear isolated
+	r.awaitServers(3)
+	r.count("INCR", "1")
+
+	r.a.Kill()
+	if err := r.b.Sees(r.ctx, "a", "failed"); err != nil {
+		t.Fatal(err)
+	}
+	r.replaceProxy()
+	if kept := r.count("GET", "1"); kept != ringKeys {
+		t.Errorf("a new proxy finds %d of %d keys", kept, ringKeys)
+	}
 }

@@ -29,8 +29,8 @@ func TestInterruptedServersKeepTheirPlace(t *testing.T) {
 		"not without a ring": {with: []setting{patient}, before: "a b", moments: []moment{
 			{members: "a b=critical", up: up, want: "a b+drain", wake: 30 * sec},
 		}},
-		"not in maintenance": {with: ring, before: "a b", moments: []moment{
-			{members: "a b=maintenance", up: up, want: "a b+drain", wake: 30 * sec},
+		"in maintenance": {with: ring, before: "a b", moments: []moment{
+			{members: "a b=maintenance", up: up, want: "a b+drain", wake: 600 * sec},
 		}},
 		"not after a leave": {with: ring, before: "a b", moments: []moment{
 			{members: "a b=left", up: up, want: "a b+drain", wake: 30 * sec},

@@ -25,16 +25,17 @@ func (s Server) Declines() bool {
 	return s.FailsCheck() && !i.Drain && !i.TimedOut
 }
 
-// Interrupted reports whether the server is out of service although no operator has taken it out.
+// Interrupted reports whether the server is out of service, and expected to return. Only the weight 0
+// gives up its place on a ring.
 func (s Server) Interrupted() bool {
-	if !s.Alive() {
-		return true // even with a drain: a host that shuts down drains first
-	}
+	return !s.Alive() || (!s.Healthy() && s.decision.Instance.Weight > 0)
+}
 
+// TakenOut reports whether an operator drains the server, or has put it into maintenance.
+func (s Server) TakenOut() bool {
 	i := s.decision.Instance
-	drainedByOperator := i.Drain && !i.Updating && !i.ShuttingDown
-	takenOut := drainedByOperator || i.Weight == 0 || i.WhyMaintenance() == service.ByOperator
-	return !s.Healthy() && !takenOut
+	drained := i.Drain && !i.Updating && !i.ShuttingDown
+	return s.Alive() && (drained || i.WhyMaintenance() == service.ByOperator)
 }
 
 // AwaitsShutdown reports whether the server still works, and its host has drained it to shut down.

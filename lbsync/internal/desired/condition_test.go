@@ -17,7 +17,7 @@ func conditions(s desired.Server) string {
 	var words []string
 	for word, holds := range map[string]bool{
 		"declines": s.Declines(), "fails": s.FailsCheck(), "healthy": s.Healthy(), "held": s.Held(),
-		"interrupted": s.Interrupted(), "selected": s.Selected(), "starting": s.Starting(),
+		"interrupted": s.Interrupted(), "selected": s.Selected(), "starting": s.Starting(), "taken-out": s.TakenOut(),
 	} {
 		if holds {
 			words = append(words, word)
@@ -51,14 +51,15 @@ func TestConditionsOfAServer(t *testing.T) {
 			instance: state{Status: service.Warning}, ask: instance.Wants, want: "healthy selected",
 		},
 		"weight 0":                       {instance: state{Status: passing}, tag: "weight=0", ask: instance.Drains},
-		"drained":                        {instance: state{Status: passing, Drain: true}, ask: instance.Drains},
+		"drained":                        {instance: state{Status: passing, Drain: true}, ask: instance.Drains, want: "interrupted taken-out"},
 		"updating":                       {instance: updating, ask: instance.Drains, want: "interrupted"},
-		"updating, and drained by a tag": {instance: updating, tag: "lb=drain", ask: instance.Drains},
+		"updating, and drained by a tag": {instance: updating, tag: "lb=drain", ask: instance.Drains, want: "interrupted taken-out"},
 		"shutting down": {
 			instance: state{Status: passing, Drain: true, ShuttingDown: true}, ask: instance.Drains, want: "interrupted",
 		},
 		"shutting down, and drained by a tag": {
 			instance: state{Status: passing, Drain: true, ShuttingDown: true}, tag: "lb=drain", ask: instance.Drains,
+			want: "interrupted taken-out",
 		},
 		"critical": {
 			instance: state{Status: critical},
@@ -66,7 +67,7 @@ func TestConditionsOfAServer(t *testing.T) {
 		},
 		"critical during a drain": {
 			instance: state{Status: critical, Drain: true},
-			ask:      instance.Critical, unfit: instance.Critical, want: "fails",
+			ask:      instance.Critical, unfit: instance.Critical, want: "fails interrupted taken-out",
 		},
 		"timed out": {
 			instance: state{Status: critical, KeepCritical: true, TimedOut: true},
@@ -74,12 +75,14 @@ func TestConditionsOfAServer(t *testing.T) {
 		},
 		"in maintenance by an operator": {
 			instance: state{Status: maintenance, MaintenanceCode: service.ByOperator},
-			ask:      instance.Maintained, unfit: instance.Maintained,
+			ask:      instance.Maintained, unfit: instance.Maintained, want: "interrupted taken-out",
 		},
 		"starting": {
 			instance: starting, ask: instance.Maintained, unfit: instance.Maintained, want: "interrupted starting",
 		},
-		"starting, and drained": {instance: startingDrained, ask: instance.Maintained, unfit: instance.Maintained},
+		"starting, and drained": {
+			instance: startingDrained, ask: instance.Maintained, unfit: instance.Maintained, want: "interrupted taken-out",
+		},
 		"held": {
 			instance: state{Status: passing}, held: true, ask: instance.Failed, want: "held interrupted selected",
 		},

@@ -78,6 +78,8 @@ type Spec struct {
 
 	// Ring means that a pool of twemproxy uses the service: each change of its servers moves keys.
 	Ring bool
+	// IgnoreDrains keeps instances in use that their host drains, unless the host shuts down.
+	IgnoreDrains bool
 	// Drained are the servers and members that an operator drains.
 	Drained map[string]bool
 	// Fenced are the servers of former primaries. They are critical, whatever their members last reported.

@@ -50,7 +50,6 @@ func endpoint(spec Spec, m api.Member, i service.Instance) (s Server, err error)
 		i.Weight = uint16(weight)
 	}
 
-	i.Drain = i.Drain || spec.Drains(s.Server)
 	for key, value := range spec.DrainTags {
 		if got, ok := m.Tags[key]; ok && got == value {
 			// The tag drains it, whether or not an update or a shutdown does.
@@ -59,6 +58,13 @@ func endpoint(spec Spec, m api.Member, i service.Instance) (s Server, err error)
 			i.ShuttingDown = false
 		}
 	}
+	// The drain of a shutdown stays. It announces the failure of the member, so that no guard holds
+	// the removals when many caches are scaled in.
+	if spec.IgnoreDrains && !i.ShuttingDown {
+		i.Drain = false
+		i.Updating = false
+	}
+	i.Drain = i.Drain || spec.Drains(s.Server)
 
 	s.decision.Candidate = service.Candidate{Node: m.Node(), Instance: i}
 	s.Tags = safeTags(m.Tags)

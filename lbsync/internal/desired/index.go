@@ -52,6 +52,21 @@ func sorted(members []api.Member) []api.Member {
 // Evaluate returns the same as the function Evaluate.
 func (x *Index) Evaluate(spec Spec) Result { return x.evaluate(spec, x.offerers.of(spec)) }
 
+// EvaluateAsIfAlive is Evaluate with the instances that failed members have last reported. It leaves
+// out a member whose address another has taken.
+func (x *Index) EvaluateAsIfAlive(spec Spec) Result {
+	candidates := slices.Clone(x.offerers.of(spec))
+	for n, m := range candidates {
+		if m.Status == api.StatusFailed && !x.addressTaken(spec, *m) {
+			alive := *m
+			alive.Status = api.StatusAlive
+			alive.Held = false
+			candidates[n] = &alive
+		}
+	}
+	return x.evaluate(spec, candidates)
+}
+
 // ownerOf returns the live member that has the gossip address of m, or nil.
 func (x *Index) ownerOf(m api.Member) *api.Member {
 	if x.owners == nil {

@@ -117,7 +117,7 @@ func warnOfMovingKeys(ctx context.Context, c *cli.Env, cl *client.Client, id, or
 		}
 		c.Warnf("if the %s lasts over %v, twemproxy moves the keys of %s to other servers. "+
 			"They move back at its end, and the writes of that time are lost. "+
-			"To keep them in place, set drain { timeout = \"24h\" } in the service block of each gossip-lbsync",
+			"Without drain.timeout in its service block, gossip-lbsync keeps the keys of Redis in place",
 			order, time.Duration(*s.KeysMoveAfter), output.Clean(s.ID))
 	}
 }

@@ -116,7 +116,12 @@ func combine(members []string, answers []answer, c Change) (r Result, err error)
 	if len(missing) > 0 {
 		err = errors.New(enumerate(missing))
 	}
-	if err != nil && slices.ContainsFunc(answers, func(a answer) bool { return a.Remains > 0 }) {
+	switch {
+	case err == nil:
+	case slices.ContainsFunc(answers, answer.endless):
+		err = fmt.Errorf("%w; to retire it, remove the service from this host; "+
+			"to drain only the other services, give the ID of each", err)
+	case slices.ContainsFunc(answers, func(a answer) bool { return a.Remains > 0 }):
 		err = fmt.Errorf("%w; drain it without -wait, or raise -balancer-timeout to wait until its keys have moved", err)
 	}
 	return r, err
@@ -166,7 +171,7 @@ func (b *Balancers) await(ctx context.Context, members []string, q question, ent
 
 		// Do not wait in vain for a ring. The drain could be undone just after its keys have moved,
 		// which loses writes. A forced drain is not undone.
-		inVain := !c.SkipGone && outlasts(ctx, a.Remains)
+		inVain := a.endless() || (!c.SkipGone && outlasts(ctx, a.Remains))
 		done := a.Waiting == "" || a.Lost || inVain
 
 		// A request that ctx has interrupted must not replace the real reason for the wait.

@@ -20,6 +20,9 @@ type ring struct {
 	drainTimeout time.Duration
 }
 
+// endless reports whether a ring keeps a drained instance for ever; see api.BalancerAnswer.Remains.
+func (a answer) endless() bool { return a.Remains > 365*24*time.Hour }
+
 // Rings returns the rings that the load balancers have announced.
 func (b *Balancers) Rings() (r Rings) {
 	if self, listed := b.cfg.View.Load().Member(b.cfg.Self); listed {

@@ -71,3 +71,22 @@ func TestDrainWaitsOnlyForARingThatEndsInTime(t *testing.T) {
 		})
 	}
 }
+
+func TestDrainFailsAtOnceIfARingIgnoresIt(t *testing.T) {
+	for _, forced := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			b := newRig(t).web
+			b.cfg.Call = func(context.Context, string, uint8, []byte, peer.Options) (peer.Reply, error) {
+				body, err := json.Marshal(answer{Waiting: "on the ring", Remains: 100 * 365 * 24 * time.Hour})
+				return peer.Reply{Body: body}, err
+			}
+
+			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+			defer cancel()
+			_, err := b.Confirm(ctx, Change{Service: "www", SkipGone: forced, Waiting: func(string) {}})
+			if ctx.Err() != nil || err == nil || !strings.Contains(err.Error(), "remove the service") {
+				t.Errorf("forced %t: got %v; the context has %v", forced, err, ctx.Err())
+			}
+		})
+	}
+}
