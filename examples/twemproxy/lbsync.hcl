@@ -27,7 +27,7 @@ target "twemproxy" "kv" {
   restart {
     command      = ["sh", "restart"] # with systemd: ["systemctl", "restart", "nutcracker"]
     stats        = "127.0.0.1:22222"
-    min_interval = "3s" # default: 5m, because a restart cuts all client connections
+    min_interval = "3s" # default: 5s; a restart cuts all client connections
   }
   pool "cache" {
     service = "cache"
