@@ -272,6 +272,7 @@ func (t *twin) ringTarget(r *route) string {
 		`"memcached"`, toJSON(r.service),
 		"22121", fmt.Sprint(r.listen),
 		"22222", stats,
+		`group = "nutcracker"`, "", // the drill may run without that group
 		"/etc/nutcracker/nutcracker.yml", t.ringFile(r),
 		`["systemctl", "restart", "nutcracker"]`, toJSON(restart),
 	}

@@ -105,6 +105,12 @@ type Adopter interface {
 	Replace(files, rendered [][]byte) error
 }
 
+// SecretKeeper is implemented by adapters whose files can have passwords.
+type SecretKeeper interface {
+	// CheckSecrets returns an error if writing the rendered files would disclose a password.
+	CheckSecrets(files, rendered [][]byte) error
+}
+
 // PartialReader is implemented by adapters whose Read gets slower with each server.
 type PartialReader interface {
 	// ReadPart is Read for a part of the pools. It also reads each pool for which Plan has not found

@@ -104,6 +104,12 @@ func (p *pass) install(ctx context.Context) error {
 		return t.fail(StageWrite, err)
 	}
 
+	if keeper, ok := t.adapter.(adapter.SecretKeeper); ok {
+		if err := keeper.CheckSecrets(asText(p.old), p.rendered.Files); err != nil {
+			return t.fail(StageWrite, err)
+		}
+	}
+
 	// A reload follows if more than servers change. A container that has mounted the file itself
 	// would then load the old content, unless the file is overwritten in place.
 	if !p.serversOnly() {
