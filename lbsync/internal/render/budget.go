@@ -5,6 +5,7 @@ import (
 	"io"
 	"reflect"
 	"regexp"
+	"regexp/syntax"
 	"runtime/metrics"
 	"strings"
 	"text/template"
@@ -25,6 +26,9 @@ const (
 	maxKept = 128 << 20
 	// maxPattern limits regular expressions, whose compilation cannot be stopped.
 	maxPattern = 256 << 10
+	// maxCaptures limits the groups of a regular expression times its characters. A match can keep the
+	// positions of all groups for each character, with 32 bytes each.
+	maxCaptures = 4_000_000
 )
 
 // budget ends an execution with few, but expensive steps: those on large texts and lists.
@@ -127,8 +131,8 @@ func liveHeap() int64 {
 
 // regexMatch is regexp.MatchString within the budget: one call can take minutes.
 func (b *budget) regexMatch(pattern, text string) (bool, error) {
-	if len(pattern) > maxPattern {
-		return false, fmt.Errorf("the pattern is larger than %d KiB", maxPattern>>10)
+	if err := checkPattern(pattern); err != nil {
+		return false, err
 	}
 	re, err := regexp.Compile(pattern)
 	if err != nil {
@@ -142,6 +146,38 @@ func (b *budget) regexMatch(pattern, text string) (bool, error) {
 		return re.MatchString(text), nil
 	}
 	return re.MatchReader(&timedReader{strings.NewReader(text), b}), nil // guard reports an early end
+}
+
+// checkPattern refuses a regular expression that would exhaust the time or the memory.
+func checkPattern(pattern string) error {
+	if len(pattern) > maxPattern {
+		return fmt.Errorf("the pattern is larger than %d KiB", maxPattern>>10)
+	}
+	parsed, err := syntax.Parse(pattern, syntax.Perl)
+	if err != nil {
+		return err
+	}
+	if groups := parsed.MaxCap(); int64(groups)*characters(parsed) > maxCaptures {
+		return fmt.Errorf("the pattern has too many groups for its size (%d); write (?:x) in place of (x)", groups)
+	}
+	return nil
+}
+
+// characters returns the number of characters and classes in a regular expression. x{3} has three.
+func characters(re *syntax.Regexp) (n int64) {
+	switch re.Op {
+	case syntax.OpLiteral:
+		return int64(len(re.Rune))
+	case syntax.OpCharClass, syntax.OpAnyChar, syntax.OpAnyCharNotNL:
+		return 1
+	case syntax.OpRepeat:
+		return int64(max(re.Min, re.Max, 1)) * characters(re.Sub[0])
+	default:
+		for _, sub := range re.Sub {
+			n += characters(sub)
+		}
+		return n
+	}
 }
 
 // timedReader ends early when the time is over.
