@@ -223,6 +223,7 @@ type ActualServer struct {
 	Slow     bool // its check passes, but took longer to connect than requests may
 	Draining bool // gets no new connections
 	Out      bool // in maintenance
+	Unused   bool // its template disables it or gives it the weight 0, although it may get traffic
 	// Sessions is the number of open sessions; -1 if unknown. With a cookie or a stick table,
 	// clients may return to a server without sessions.
 	Sessions int

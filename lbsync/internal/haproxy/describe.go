@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/gossip/gossip/lbsync/internal/adapter"
 	"github.com/gossip/gossip/lbsync/internal/config"
@@ -24,6 +25,7 @@ func (a *Adapter) describe(be config.Backend, servers map[string]plan.Server) []
 		a.busy[be.Name] = map[string]bool{}
 	}
 	sticky := a.sticky(be.Name)
+	idle := sync.OnceValue(func() map[string]bool { return a.idleByTemplate(be) }) // seldom needed
 
 	out := make([]adapter.ActualServer, 0, len(servers))
 	for _, name := range slices.Sorted(maps.Keys(servers)) {
@@ -50,6 +52,7 @@ func (a *Adapter) describe(be config.Backend, servers map[string]plan.Server) []
 			Health:   health(s),
 			Draining: s.Weight == 0 || s.ServerState.Draining(),
 			Out:      s.InMaint(),
+			Unused:   (s.Weight == 0 || s.InMaint()) && a.isReady(be, name) && idle()[s.Name],
 			Sessions: sessions,
 			InFlight: s.Used,
 			Found:    explainCheck(s.Found),
@@ -64,6 +67,25 @@ func (a *Adapter) describe(be config.Backend, servers map[string]plan.Server) []
 		slices.SortFunc(out, func(a, b adapter.ActualServer) int { return strings.Compare(a.Name, b.Name) })
 	}
 	return out
+}
+
+// idleByTemplate returns the servers that a template has disabled or given the weight 0, by their names
+// in the file.
+func (a *Adapter) idleByTemplate(be config.Backend) map[string]bool {
+	if !a.Templated() {
+		return nil
+	}
+	idle := map[string]bool{}
+	for _, s := range conf.Servers(a.rendered.backends[be.Name].Inherit(a.main.defaults)) {
+		idle[s.Name] = s.Weight == 0 || s.Disabled
+	}
+	return idle
+}
+
+// isReady reports whether a server could get new connections when the file was rendered.
+func (a *Adapter) isReady(be config.Backend, name string) bool {
+	s, listed := a.pools.Services[be.Service].Server(name)
+	return listed && !s.Draining()
 }
 
 // joinDescribed returns the servers of all backends as last read, sorted by backend and name.
