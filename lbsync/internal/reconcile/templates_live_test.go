@@ -6,6 +6,8 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -99,6 +101,35 @@ func TestUpdateOfAServerThatItsTemplateDoesNotUse(t *testing.T) {
 			s.update("c", func() { s.servedBy("a", "b") })
 			s.update("b", func() { s.servedBy("a") })
 			s.servedBy("a", "b")
+		})
+	}
+}
+
+func TestExampleForZonesLosesNoRequestInAnUpdate(t *testing.T) {
+	t.Parallel()
+	page, err := os.ReadFile("../../../docs/reference/lbsync/templates.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	example := regexp.MustCompile("(?s)## Prefer the local zone.*?```\n(.*?)```").FindSubmatch(page)
+	if example == nil {
+		t.Fatal("the page has no example for zones")
+	}
+
+	for name, target := range map[string]string{"runtime": runtimeTarget, "reloads": haproxyTarget} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := startZonedSite(t, target, string(example[1]))
+			s.servedBy("a")
+
+			load := lbtest.StartLoad(t, s.lb.Addr)
+			s.update("b", func() { s.servedBy("a") })
+			s.update("c", func() { s.servedBy("a") })
+			s.update("a", func() { s.servedBy("b", "c") })
+			if err := load.Stop(); err != nil {
+				t.Errorf("%d requests have failed: %v", load.Failed.Load(), err)
+			}
+			s.servedBy("a")
 		})
 	}
 }
