@@ -208,7 +208,7 @@ func (u *Update) ask(
 func confirmation(n int, name, state string) string {
 	switch n {
 	case 0:
-		return fmt.Sprintf("no load balancer confirms that %s %s", name, state)
+		return name + " has no load balancer to wait for"
 	case 1:
 		return fmt.Sprintf("1 load balancer confirms that %s %s", name, state)
 	}
