@@ -171,6 +171,7 @@ func (a *Agent) startUpdates() {
 	a.updates = update.New(update.Config{
 		Confirm:  a.balancers.Confirm,
 		Parts:    a.balancers.Parts,
+		Uses:     a.balancers.Uses,
 		Self:     a.cfg.NodeName,
 		Registry: a.services,
 		View:     a.View(),

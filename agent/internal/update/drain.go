@@ -223,6 +223,11 @@ func (up *Updater) Drain(ctx context.Context, req Request) error {
 	if err != nil {
 		return err
 	}
+	if req.Service == "" {
+		if err := u.tolerate(up.checkTagged()); err != nil {
+			return err
+		}
+	}
 	if err := u.acquire(ctx); err != nil {
 		return err
 	}

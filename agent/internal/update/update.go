@@ -55,7 +55,9 @@ type Config struct {
 	Confirm func(context.Context, balancer.Change) (balancer.Result, error)
 	// Parts is balancer.Balancers.Parts. Optional.
 	Parts func(service string) []balancer.Part
-	Log   hclog.Logger
+	// Uses is balancer.Balancers.Uses. Optional.
+	Uses func(service string) bool
+	Log  hclog.Logger
 }
 
 // Updater updates the services of this agent. Safe for concurrent use.

@@ -2,6 +2,7 @@ package services
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -165,4 +166,47 @@ func TestLoadBalancerThatIgnoresARule(t *testing.T) {
 	awaitHTTP(t, web, "gossip/balancers?service=web", "it ignores the failover rule of web")
 	awaitHTTP(t, web, "gossip/balancers?service=db", well)
 	awaitHTTP(t, web, "gossip/balancers?service=other", "200 []")
+}
+
+func TestDrainOfAHostWithAServiceFromATag(t *testing.T) {
+	t.Parallel()
+	a := startSite(t, "a", "eu", nil)
+	offerWeb(t, a, 0, 1)
+	process := agenttest.Dial(t, a)
+	go func() {
+		_ = process.ServeBalancer(t.Context(), api.BalancerRequest{Name: "edge", Services: []string{"web", "api"}},
+			func(api.BalancerQuestion) (bool, string) { return true, "" })
+	}()
+	awaitHTTP(t, a, "gossip/balancers?service=api", `"edge"`)
+
+	c := agenttest.Dial(t, a)
+	for _, tt := range []struct {
+		tag, value, id  string
+		forced, refused bool
+	}{
+		{tag: "svc:api", value: "81", refused: true},
+		{tag: "role", value: "api", refused: true},
+		{tag: "role", value: "api", forced: true},
+		{tag: "role", value: "api", id: "w1"},
+		{tag: "role", value: "db"},
+		{tag: "role", value: "web"},
+		{tag: "svc:api", value: "81,drain"},
+	} {
+		if err := c.UpdateTags(t.Context(), map[string]string{tt.tag: tt.value}, nil); err != nil {
+			t.Fatal(err)
+		}
+		awaitText(t, func() string {
+			self, _ := a.View().Load().Member("a")
+			return self.Tags[tt.tag]
+		}, tt.value)
+
+		req := api.ServiceUpdateRequest{Action: api.UpdateDrain, Service: tt.id, Force: tt.forced}
+		if err := c.ServiceUpdate(t.Context(), req, nil, nil); (err != nil) != tt.refused {
+			t.Errorf("%+v: got %v", tt, err)
+		}
+		req.Action = api.UpdateResume
+		if err := errors.Join(c.ServiceUpdate(t.Context(), req, nil, nil), c.UpdateTags(t.Context(), nil, []string{tt.tag})); err != nil {
+			t.Fatal(err)
+		}
+	}
 }
