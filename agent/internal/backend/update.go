@@ -103,6 +103,7 @@ func (b *Backend) update(ctx context.Context, req api.ServiceUpdateRequest, send
 		rollouts.Go(func() { b.cfg.Deploys.PreStop(limited) })
 		return b.cfg.Updates.PreStop(limited, r.Progress)
 	case api.UpdateChange:
+		r.Queue = queueTime(req, timeout)
 		awaitChange := func(id uint64, changed <-chan struct{}) error {
 			send(api.ServiceUpdateRecord{Step: api.UpdateReady, ID: id})
 			deadline, _ := limited.Deadline()
@@ -111,6 +112,19 @@ func (b *Backend) update(ctx context.Context, req api.ServiceUpdateRequest, send
 		return b.changeInstances(limited, req, r, awaitChange, inform, warn)
 	default:
 		return fmt.Errorf("unknown action %q", req.Action)
+	}
+}
+
+// queueTime returns update.Request.Queue. The wait takes half of the timeout, so that the other half
+// suffices for a change as long as those ahead of it.
+func queueTime(req api.ServiceUpdateRequest, timeout time.Duration) *time.Duration {
+	switch {
+	case req.MinHealthy == 0: // the caller needs no other instance
+		return nil
+	case req.Wait == 0:
+		return new(time.Duration(0))
+	default:
+		return new(max(req.Wait, timeout/2))
 	}
 }
 
@@ -126,6 +140,9 @@ func (b *Backend) changeInstances(
 		return fmt.Errorf("this agent has no check %q to ignore; nothing was changed", name)
 	}
 	u, err := b.cfg.Updates.Begin(ctx, r)
+	if errors.Is(err, update.ErrQueued) && req.Wait > 0 {
+		return fmt.Errorf("%w; nothing was changed, and a higher -timeout waits longer", err)
+	}
 	if errors.Is(err, update.ErrUnconfirmed) {
 		return fmt.Errorf("%w; nothing was changed, and -force continues without them", err)
 	}

@@ -117,6 +117,8 @@ func Withheld(c service.Candidate) bool {
 type others struct {
 	serving  int // serve, and stay in traffic
 	pending  int // are out for an update that came first, or their agent does not answer
+	updating int // those of pending that the view shows in an update
+	silent   int // those of pending whose agent does not answer
 	withheld int // are drained or in maintenance
 	exist    int // in any state
 }
@@ -129,6 +131,13 @@ func (u *Update) awaitTurn(ctx context.Context) error {
 	start := time.Now()
 	for first := true; ; first = false {
 		until, err := u.enough(ctx, ticket, start)
+		if err == nil || time.Now().Before(until) {
+			if queued := u.checkQueue(ctx, ticket); queued != nil {
+				u.waitEnd = time.Now().Add(u.req.Wait)
+				until = start.Add(*u.req.Queue)
+				err = queued
+			}
+		}
 		if err != nil && time.Now().Before(until) {
 			if first {
 				u.report("waiting, because %v", err)
@@ -258,6 +267,7 @@ func (u *Update) countOthers(ctx context.Context, q servingQuestion, part *balan
 		switch {
 		case InProgress(c):
 			n.pending++
+			n.updating++
 		case Withheld(c):
 			n.withheld++
 		case !state.Usable():
@@ -277,11 +287,15 @@ func (u *Update) countOthers(ctx context.Context, q servingQuestion, part *balan
 	// Ask the agents. Each instance that its agent confirms moves from pending to serving.
 	members := slices.Collect(maps.Keys(listed)) // the random order spreads the load
 	confirmed := make([]int, len(members))
+	answered := make([]bool, len(members))
 	survey := peer.Survey{
 		AtOnce: askAtOnce,
 		Enough: func(i int) bool {
 			n.serving += confirmed[i]
 			n.pending -= confirmed[i]
+			if !answered[i] {
+				n.silent += len(listed[members[i]])
+			}
 			return n.serving >= wanted
 		},
 	}
@@ -290,22 +304,24 @@ func (u *Update) countOthers(ctx context.Context, q servingQuestion, part *balan
 		if part != nil {
 			q.IDs = listed[member]
 		}
-		confirmed[i] = u.updater.askServing(ctx, member, q, len(listed[member]))
+		confirmed[i], answered[i] = u.updater.askServing(ctx, member, q, len(listed[member]))
 		return true
 	})
 	return n
 }
 
 // askServing returns how many of the listed instances of a member stay in traffic.
-func (up *Updater) askServing(ctx context.Context, member string, q servingQuestion, listed int) int {
+func (up *Updater) askServing(
+	ctx context.Context, member string, q servingQuestion, listed int,
+) (serving int, answered bool) {
 	body, _ := json.Marshal(q)
 	reply, err := up.cfg.Call(ctx, member, peer.KindServing, body, peer.Options{Wait: 100 * time.Millisecond})
 	if peer.Unsupported(err) { // no update takes its instances out of traffic
-		return listed
+		return listed, true
 	}
 	var a servingAnswer
 	if err != nil || json.Unmarshal(reply.Body, &a) != nil {
-		return 0
+		return 0, false
 	}
-	return min(max(a.Serving, 0), listed)
+	return min(max(a.Serving, 0), listed), true
 }

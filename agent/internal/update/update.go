@@ -41,6 +41,7 @@ var (
 	ErrUnknownService = errors.New("unknown service")
 	ErrBusy           = registry.ErrLeased
 	ErrTooFew         = errors.New("too few instances would serve")
+	ErrQueued         = errors.New("other hosts are updating the service")
 	ErrUnconfirmed    = errors.New("load balancers have not confirmed")
 )
 
@@ -89,6 +90,9 @@ type Request struct {
 	// agents begin at the same instant. It applies until the drain is complete, but not to instances
 	// that do not serve anyway.
 	MinHealthy int
+	// Queue, if it is set, lets at most a quarter of the instances be updated at once. The update waits
+	// for a place at most so long. That time does not count towards Wait.
+	Queue *time.Duration
 	// NotLast has the names of services of which another instance must serve until the drain is complete.
 	NotLast []string
 	// TakeTurns has the names of services whose last serving instances wait for updates of the others.

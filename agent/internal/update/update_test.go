@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -105,6 +106,7 @@ func newHosts(t *testing.T, n, seed int) []*host {
 	}
 	t.Cleanup(func() { time.Sleep(time.Second) }) // for requests whose answers are not needed
 	time.Sleep(2 * time.Second)
+	slices.SortFunc(list, func(a, b *view.Member) int { return strings.Compare(a.Name, b.Name) })
 	members.Publish(list)
 	for name, h := range byName {
 		members.Register(map[string][]service.Instance{name: {h.registry.Services()[0].Instance}})

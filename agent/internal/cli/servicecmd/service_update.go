@@ -113,6 +113,9 @@ The command must return only when the old process has stopped. Otherwise the old
 checks, and the restart happens in traffic. 'systemctl restart' waits; with --no-block it does not,
 and neither does 'kill'.
 
+If several hosts run this command, at most a quarter of the instances are updated at once, and at
+least one. The others wait for up to half of -timeout. With -min-healthy 0, none waits.
+
 Exit code 0 means that the instances serve, and that no check is worse than before. If the command
 fails or is interrupted, the drain ends, and the instances get traffic as soon as their checks pass
 again. If the agent is lost, the drain ends and the command is stopped.`,

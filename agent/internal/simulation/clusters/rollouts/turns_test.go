@@ -140,6 +140,24 @@ func (f *fleet) tryUpdate(i int, change func()) <-chan error {
 	return result
 }
 
+// Together, the updates take longer than their wait for other instances.
+func TestServiceUpdatesTakeAQuarterAtOnce(t *testing.T) {
+	withFleet(t, 10, "v1", func(t *testing.T, f *fleet) {
+		var results []<-chan error
+		for i := range f.hosts {
+			results = append(results, f.tryUpdate(i, func() {
+				if out := f.drained(); len(out) > 2 {
+					t.Errorf("%v are drained together", out)
+				}
+				time.Sleep(20 * time.Second)
+			}))
+		}
+		for _, result := range results {
+			f.must(<-result)
+		}
+	})
+}
+
 func TestRolloutTakesTurnsInABackend(t *testing.T) {
 	withFleet(t, 4, "v1", func(t *testing.T, f *fleet) {
 		empty := f.balance(zoneA)
