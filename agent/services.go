@@ -180,3 +180,12 @@ func (a *Agent) startUpdates() {
 	})
 	a.cluster.Handle(peer.KindServing, a.updates.Answer)
 }
+
+// forgetBalancers forgets the load balancers of the reaped members that had left. It does not block.
+func (a *Agent) forgetBalancers(reaped []*view.Member) {
+	for _, m := range reaped {
+		if m.Status != view.StatusFailed {
+			a.life.Go(func() { a.balancers.Removed(m.Name) })
+		}
+	}
+}

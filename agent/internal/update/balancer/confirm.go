@@ -299,6 +299,8 @@ func (b *Balancers) call(ctx context.Context, member string, q question, result 
 func (b *Balancers) down(member, service string) (why string, down bool) {
 	snap := b.cfg.View.Load()
 	switch m, listed := snap.Member(member); {
+	case !listed && b.mayStillServe(member, service):
+		return "its member is not listed, but has neither shut down nor left", true
 	case !listed || m.Status == view.StatusLeft:
 		if b.outlived(member, service) {
 			return "its agent has left the cluster while gossip-lbsync was running", true

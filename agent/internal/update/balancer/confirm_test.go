@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/cluster/peer"
 	"github.com/gossip/gossip/agent/internal/view"
 )
@@ -25,6 +26,7 @@ func TestConfirm(t *testing.T) {
 		pruned  fault = func(r *rig, _ *Change) { r.view.Publish([]*view.Member{{Name: "web"}}) }
 		forced  fault = func(_ *rig, c *Change) { c.SkipGone = true }
 		forget  fault = func(r *rig, _ *Change) { _, _ = r.web.Forget("lb") }
+		another fault = func(r *rig, _ *Change) { _, _, _ = r.web.Attach(api.BalancerRequest{Name: "new"}) }
 		serving fault = func(_ *rig, c *Change) { c.Serving = true }
 		other   fault = func(_ *rig, c *Change) { c.Service = "db" }
 		serf    fault = func(r *rig, _ *Change) { r.callErr = peer.ErrStock }
@@ -38,34 +40,40 @@ func TestConfirm(t *testing.T) {
 		limit  time.Duration
 		want   string // time, confirmed, warnings, unconfirmed, error
 	}{
-		"confirmed":           {nil, time.Minute, `^1s 1 \[\] \[\] <nil>`},
-		"busy":                {nil, 400 * time.Millisecond, `^0s 0 \[\] \[\] lb: 3 sessions`},
-		"another service":     {[]fault{other}, 0, nothing},
-		"killed":              {[]fault{killed}, time.Minute, `^15s 0 \[\] \[` + gone + `\] <nil>`},
-		"killed, short limit": {[]fault{killed}, 5 * time.Second, `^5s 0 \[\] \[` + gone + `\] <nil>`},
-		"gone for long":       {[]fault{killed, after(time.Hour)}, time.Minute, `^0s 0 \[\] \[` + gone + `\] <nil>`},
-		"gone for a day":      {[]fault{killed, after(forgetTime)}, time.Minute, `^0s 0 \[\] \[` + gone + `\] <nil>`},
-		"killed, forced":      {[]fault{killed, forced}, time.Minute, `^0s 0 \[` + gone + `\] \[\] <nil>`},
-		"killed, serving":     {[]fault{killed, serving}, time.Minute, `^0s 0 \[` + gone + `\] \[\] <nil>`},
-		"killed, forgotten":   {[]fault{killed, forget}, time.Minute, nothing},
-		"silent agent":        {[]fault{silent}, time.Minute, `^15s 0 \[\] \[.*cannot ask its agent.*\] <nil>`},
-		"silent, forced":      {[]fault{silent, forced}, time.Minute, `^15s 0 \[.*cannot ask its agent.*\] \[\] <nil>`},
-		"isolated, forced":    {[]fault{cut, failed, silent, forced}, time.Minute, `^0s 0 \[.*no answer.*\] \[\] <nil>`},
-		"rolled back to Serf": {[]fault{serf}, time.Minute, `^0s 0 \[\] \[.*runs Serf.*\] <nil>`},
-		"failed member":       {[]fault{failed}, time.Minute, `^15s 0 \[\] \[.*has failed.*\] <nil>`},
-		"host is off":         {[]fault{preStop, killed, failed}, time.Minute, nothing},
-		"killed, then off":    {[]fault{killed, preStop, failed}, time.Minute, nothing},
-		"host begins to stop": {[]fault{preStop}, time.Minute, `^1s 1 \[\] \[\] <nil>`},
-		"both are stopped":    {[]fault{killed, failed}, time.Minute, `^15s 0 \[\] \[.*has failed.*\] <nil>`},
-		"outlives the host":   {[]fault{preStop, failed}, time.Minute, `^15s 0 \[\] \[.*has failed.*\] <nil>`},
-		"fails after a boot":  {[]fault{preStop, killed, booted, failed}, time.Minute, `^15s 0 \[\] \[.*has failed.*\] <nil>`},
-		"agent restarts":      {[]fault{left, returns}, time.Minute, `^11s 1 \[\] \[\] <nil>`},
-		"force-leave":         {[]fault{removed}, time.Minute, nothing},
-		"only the agent left": {[]fault{left}, time.Minute, `^15s 0 \[\] \[.*has left.*\] <nil>`},
-		"left, not listed":    {[]fault{left, pruned}, time.Minute, `^15s 0 \[\] \[.*has left.*\] <nil>`},
-		"left a day ago":      {[]fault{left, after(forgetTime + time.Second)}, time.Minute, nothing},
-		"removed in order":    {[]fault{killed, left}, time.Minute, nothing},
-		"stopped in a leave":  {[]fault{left, killed, left}, time.Minute, nothing},
+		"confirmed":             {nil, time.Minute, `^1s 1 \[\] \[\] <nil>`},
+		"busy":                  {nil, 400 * time.Millisecond, `^0s 0 \[\] \[\] lb: 3 sessions`},
+		"another service":       {[]fault{other}, 0, nothing},
+		"killed":                {[]fault{killed}, time.Minute, `^15s 0 \[\] \[` + gone + `\] <nil>`},
+		"killed, short limit":   {[]fault{killed}, 5 * time.Second, `^5s 0 \[\] \[` + gone + `\] <nil>`},
+		"gone for long":         {[]fault{killed, after(time.Hour)}, time.Minute, `^0s 0 \[\] \[` + gone + `\] <nil>`},
+		"gone for a day":        {[]fault{killed, after(forgetTime)}, time.Minute, `^0s 0 \[\] \[` + gone + `\] <nil>`},
+		"killed, forced":        {[]fault{killed, forced}, time.Minute, `^0s 0 \[` + gone + `\] \[\] <nil>`},
+		"killed, serving":       {[]fault{killed, serving}, time.Minute, `^0s 0 \[` + gone + `\] \[\] <nil>`},
+		"killed, forgotten":     {[]fault{killed, forget}, time.Minute, nothing},
+		"silent agent":          {[]fault{silent}, time.Minute, `^15s 0 \[\] \[.*cannot ask its agent.*\] <nil>`},
+		"silent, forced":        {[]fault{silent, forced}, time.Minute, `^15s 0 \[.*cannot ask its agent.*\] \[\] <nil>`},
+		"isolated, forced":      {[]fault{cut, failed, silent, forced}, time.Minute, `^0s 0 \[.*no answer.*\] \[\] <nil>`},
+		"rolled back to Serf":   {[]fault{serf}, time.Minute, `^0s 0 \[\] \[.*runs Serf.*\] <nil>`},
+		"failed member":         {[]fault{failed}, time.Minute, `^15s 0 \[\] \[.*has failed.*\] <nil>`},
+		"host is off":           {[]fault{preStop, killed, failed}, time.Minute, nothing},
+		"killed, then off":      {[]fault{killed, preStop, failed}, time.Minute, nothing},
+		"host begins to stop":   {[]fault{preStop}, time.Minute, `^1s 1 \[\] \[\] <nil>`},
+		"both are stopped":      {[]fault{killed, failed}, time.Minute, `^15s 0 \[\] \[.*has failed.*\] <nil>`},
+		"outlives the host":     {[]fault{preStop, failed}, time.Minute, `^15s 0 \[\] \[.*has failed.*\] <nil>`},
+		"fails after a boot":    {[]fault{preStop, killed, booted, failed}, time.Minute, `^15s 0 \[\] \[.*has failed.*\] <nil>`},
+		"agent restarts":        {[]fault{left, returns}, time.Minute, `^11s 1 \[\] \[\] <nil>`},
+		"force-leave":           {[]fault{removed}, time.Minute, nothing},
+		"only the agent left":   {[]fault{left}, time.Minute, `^15s 0 \[\] \[.*has left.*\] <nil>`},
+		"left, not listed":      {[]fault{left, pruned}, time.Minute, `^15s 0 \[\] \[.*has left.*\] <nil>`},
+		"left a day ago":        {[]fault{left, after(forgetTime + time.Second)}, time.Minute, nothing},
+		"failed, not listed":    {[]fault{failed, pruned}, time.Minute, `^15s 0 \[\] \[.*is not listed.*forget-balancer lb.*\] <nil>`},
+		"failed a week ago":     {[]fault{failed, after(7 * forgetTime), pruned, another}, time.Minute, `^15s 0 \[\] \[.*is not listed.*\] <nil>`},
+		"not listed, forced":    {[]fault{failed, pruned, forced}, time.Minute, `^0s 0 \[.*is not listed.*\] \[\] <nil>`},
+		"not listed, forgotten": {[]fault{failed, pruned, forget}, time.Minute, nothing},
+		"off, not listed":       {[]fault{preStop, killed, failed, pruned}, time.Minute, nothing},
+		"removed, not listed":   {[]fault{killed, left, pruned}, time.Minute, nothing},
+		"removed in order":      {[]fault{killed, left}, time.Minute, nothing},
+		"stopped in a leave":    {[]fault{left, killed, left}, time.Minute, nothing},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

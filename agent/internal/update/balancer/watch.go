@@ -68,6 +68,7 @@ func (b *Balancers) publishProblems() bool {
 		next[key] = known.observe(present, now)
 		a.Problems = next[key].persistent()
 		a.Watched = true
+		a.InCluster = !b.leaving
 		a.ShutDown = b.shutsDown(key)
 
 		if l != nil {
