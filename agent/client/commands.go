@@ -45,12 +45,18 @@ func (c *Client) View(ctx context.Context) ([]api.Member, *api.Confidence, error
 // MembersFiltered lists the members that match all filters, in no order. Serf does not group a filter
 // before it anchors it, so write "(alive|left)" and not "alive|left" (Serf reference 4.4).
 func (c *Client) MembersFiltered(ctx context.Context, req api.MembersFilteredRequest) ([]api.Member, error) {
+	members, _, err := c.ViewFiltered(ctx, req)
+	return members, err
+}
+
+// ViewFiltered is MembersFiltered, and also returns how reliable the list is, as View does.
+func (c *Client) ViewFiltered(ctx context.Context, req api.MembersFilteredRequest) ([]api.Member, *api.Confidence, error) {
 	// A Serf agent closes the connection on an invalid expression.
 	if err := checkFilters(req); err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	resp, err := call[api.MembersResponse](ctx, c, api.CommandMembersFiltered, req)
-	return resp.Members, err
+	return resp.Members, resp.Confidence, err
 }
 
 // checkFilters returns an error if a filter of the request is not a valid regular expression.

@@ -9,8 +9,7 @@ import (
 // Nodes is View with the hosts of external services: see [api.Member.External]. Use it to find the
 // instances of services. It lacks the services outside the scope of the token: see CheckServices.
 func (c *Client) Nodes(ctx context.Context) ([]api.Member, *api.Confidence, error) {
-	resp, err := call[api.MembersResponse](ctx, c, api.CommandMembersFiltered, api.MembersFilteredRequest{External: true})
-	return resp.Members, resp.Confidence, err
+	return c.ViewFiltered(ctx, api.MembersFilteredRequest{External: true})
 }
 
 // ExternalRegister adds or replaces a service that belongs to no member.

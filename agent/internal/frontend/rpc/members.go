@@ -135,18 +135,42 @@ func (c *conn) filterMembers(_ uint64, req api.MembersFilteredRequest) answer {
 		}
 	}
 	resp := response(snap, found)
-	if req.NoServices {
-		for i := range resp.Members {
-			resp.Members[i].Registered = nil
+	for i := range resp.Members {
+		m := &resp.Members[i]
+		if req.NoServices {
+			m.Registered = nil
+		} else if req.Service != "" {
+			m.Registered = instancesOf(req.Service, m.Registered)
 		}
 	}
 	return answer{body: resp}
+}
+
+// instancesOf returns the instances of one service, in a new list.
+func instancesOf(name string, all []service.Instance) (found []service.Instance) {
+	for i := range all {
+		if all[i].Name == name {
+			found = append(found, all[i])
+		}
+	}
+	return found
+}
+
+// offers reports whether a member has registered a service, or publishes it in its tags.
+func offers(m *view.Member, name string) bool {
+	named := func(i service.Instance) bool { return i.Name == name }
+	if slices.ContainsFunc(m.Registered, named) {
+		return true
+	}
+	fromTags, _ := service.FromTags(m.Tags) // an invalid tag publishes nothing
+	return slices.ContainsFunc(fromTags, named)
 }
 
 // memberFilter is a compiled api.MembersFilteredRequest.
 type memberFilter struct {
 	name, status *regexp.Regexp // nil: any
 	tags         []tagFilter
+	service      string // "": any
 }
 
 type tagFilter struct {
@@ -155,6 +179,7 @@ type tagFilter struct {
 }
 
 func newMemberFilter(req api.MembersFilteredRequest) (f memberFilter, err error) {
+	f.service = req.Service
 	if req.Name != "" {
 		if f.name, err = wholeMatch(req.Name); err != nil {
 			return f, err
@@ -189,13 +214,18 @@ func wholeMatch(expr string) (*regexp.Regexp, error) {
 	return re, nil
 }
 
-func (f *memberFilter) all() bool { return f.name == nil && f.status == nil && len(f.tags) == 0 }
+func (f *memberFilter) all() bool {
+	return f.name == nil && f.status == nil && len(f.tags) == 0 && f.service == ""
+}
 
 func (f *memberFilter) match(m *view.Member) bool {
 	if f.name != nil && !f.name.MatchString(m.Name) {
 		return false
 	}
 	if f.status != nil && !f.status.MatchString(m.Status.String()) {
+		return false
+	}
+	if f.service != "" && !offers(m, f.service) {
 		return false
 	}
 	return !slices.ContainsFunc(f.tags, func(t tagFilter) bool { return !t.expr.MatchString(m.Tags[t.tag]) })
