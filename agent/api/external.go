@@ -16,6 +16,10 @@ type ExternalRegisterRequest struct {
 	// Definition is a service in JSON, in the format of configuration files, with an address and
 	// without checks.
 	Definition []byte
+	// KeepDetails keeps these fields of the service that is replaced: tagged_addresses, socket_path,
+	// enable_tag_override, and a warning weight that differs from the passing one. Agents of 0.10.0
+	// ignore it.
+	KeepDetails bool `codec:",omitempty"`
 }
 
 // ExternalDeregisterRequest removes an external service.

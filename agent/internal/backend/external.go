@@ -25,7 +25,7 @@ func (s Session) ExternalRegister(ctx context.Context, req api.ExternalRegisterR
 		return api.ServiceRegisterResponse{}, err
 	}
 	resp := api.ServiceRegisterResponse{ID: d.ID, Warning: s.b.addressWarning(d)}
-	return resp, s.ChangeExternal(ctx, external.Registration{Name: req.Node, Service: &d})
+	return resp, s.ChangeExternal(ctx, external.Registration{Name: req.Node, Service: &d, KeepDetails: req.KeepDetails})
 }
 
 // ExternalDeregister removes an external service or node.

@@ -38,6 +38,8 @@ type Registration struct {
 	KeepNode bool  // Node counts only if the node does not exist
 	Service  *definition.Service
 	Checks   []Check
+
+	KeepDetails bool // see api.ExternalRegisterRequest
 }
 
 // Deregistration removes a service with its checks, or else a check, or else the whole node.
@@ -175,6 +177,10 @@ func (r Registration) Plan(store kv.Reader) (Change, error) {
 	}
 
 	if s := r.Service; s != nil {
+		if old := p.service(s.ID); old != nil && r.KeepDetails {
+			s = withDetails(*s, old)
+		}
+
 		// The ID may belong to a service with another name, so both names are affected.
 		p.affect(s.ID)
 		p.Services = append(p.Services, s.Name)
@@ -194,6 +200,17 @@ func (r Registration) Plan(store kv.Reader) (Change, error) {
 		p.putCheck(c)
 	}
 	return p.done()
+}
+
+// withDetails returns s with the fields of old that Registration.KeepDetails keeps.
+func withDetails(s definition.Service, old *definition.Service) *definition.Service {
+	s.TaggedAddresses = old.TaggedAddresses
+	s.SocketPath = old.SocketPath
+	s.EnableTagOverride = old.EnableTagOverride
+	if old.Weights.Warning != old.Weights.Passing {
+		s.Weights.Warning = old.Weights.Warning
+	}
+	return &s
 }
 
 // putCheck completes a check with defaults, cleans its texts, and plans its write.
