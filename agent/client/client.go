@@ -57,6 +57,8 @@ type Config struct {
 	// SSHBatchMode makes ssh fail instead of asking for a passphrase or about a host key. Without it,
 	// the time limit for dialling ssh:// is at least 2 minutes.
 	SSHBatchMode bool
+	// SSHLogins lets the connections to one ssh:// address share a login. Optional.
+	SSHLogins *SSHLogins
 }
 
 // Pinned returns a Config that keeps the present token of AuthKeyFile, even if the file is replaced

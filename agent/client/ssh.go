@@ -61,14 +61,24 @@ func ParseSSHAddr(addr string) (user, host, port string, err error) {
 
 // sshArgs returns the arguments with which ssh connects its standard input and output to the agent.
 func sshArgs(cfg Config) ([]string, error) {
-	user, host, port, err := ParseSSHAddr(cfg.Addr)
+	destination, err := sshDestination(cfg)
 	if err != nil {
 		return nil, err
 	}
 
 	// As a control master, ssh would outlive the connection, or end other sessions with it. It still
 	// uses a master that exists.
-	args := []string{"-W", api.DefaultAddr, "-o", "ControlMaster=no"}
+	return append([]string{"-W", api.DefaultAddr, "-o", "ControlMaster=no"}, destination...), nil
+}
+
+// sshDestination returns the last arguments of ssh, which say where and how it logs in.
+func sshDestination(cfg Config) ([]string, error) {
+	user, host, port, err := ParseSSHAddr(cfg.Addr)
+	if err != nil {
+		return nil, err
+	}
+
+	var args []string
 	if cfg.SSHBatchMode {
 		args = append(args, "-o", "BatchMode=yes")
 	}
@@ -81,17 +91,30 @@ func sshArgs(cfg Config) ([]string, error) {
 	return append(args, "--", host), nil
 }
 
-// sshLogins has a semaphore (chan struct{}) for each command line of ssh.
-var sshLogins sync.Map
-
-// dialSSH is Dial for ssh://. It limits the concurrent logins at one address. A login counts until
-// the agent has answered, because only that shows that it has succeeded.
+// dialSSH is Dial for ssh://.
 func dialSSH(ctx context.Context, cfg Config) (*Client, error) {
 	args, err := sshArgs(cfg)
 	if err != nil {
 		return nil, err
 	}
+	if cfg.SSHLogins != nil {
+		socket, err := cfg.SSHLogins.socket(ctx, cfg)
+		if err != nil {
+			return nil, err
+		}
+		if socket != "" {
+			args = append([]string{"-S", socket}, args...)
+		}
+	}
+	return openSSH(ctx, cfg, args)
+}
 
+// sshTurns has a semaphore (chan struct{}) for each command line of ssh.
+var sshTurns sync.Map
+
+// openSSH connects through ssh with these arguments. It limits the concurrent logins at one address.
+// A login counts until the agent has answered, because only that shows that it has succeeded.
+func openSSH(ctx context.Context, cfg Config, args []string) (*Client, error) {
 	// Prompts share one terminal, so only one login may ask at a time.
 	maxLogins := 1
 	timeout := max(cfg.Timeout, sshPromptTime)
@@ -100,7 +123,7 @@ func dialSSH(ctx context.Context, cfg Config) (*Client, error) {
 		timeout = cfg.Timeout
 	}
 
-	stored, _ := sshLogins.LoadOrStore(strings.Join(args, " "), make(chan struct{}, maxLogins))
+	stored, _ := sshTurns.LoadOrStore(strings.Join(args, " "), make(chan struct{}, maxLogins))
 	semaphore := stored.(chan struct{})
 	select {
 	case semaphore <- struct{}{}:
