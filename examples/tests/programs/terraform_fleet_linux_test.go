@@ -158,9 +158,9 @@ func (f *fleetExample) replaceWithoutGate() {
 	if err := os.WriteFile("terraform-fleet/serving.tf", []byte(blocks[len(blocks)-1]), 0o644); err != nil {
 		f.Fatal(err)
 	}
-	f.run(`echo 'resource "gossip_event" "deploy" { gate = null }' >override.tf`)
+	f.run(`printf 'resource "gossip_event" "deploy" {\ngate = null\nwait = { timeout = "0s" }\n}\n' >override.tf`)
 
-	// The new machines must take longer than the five seconds for which any event waits.
+	// The new machines must take so long that only that block keeps the old ones alive.
 	f.run("sed -i '1a sleep 6' image/install-release")
 	f.apply("-var release=v3", fleetResult{machines: 3, created: 3, serves: "v3 on blue"})
 }

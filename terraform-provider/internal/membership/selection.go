@@ -59,7 +59,7 @@ func (f Filter) Select(members []Member) []Member {
 
 // SelectIn is Select for a view. Instances are also selected from external nodes.
 func (f Filter) SelectIn(v View) []Member {
-	if f.Instance != nil {
+	if f.Instance != nil || v.nodes != nil {
 		return f.Select(v.Nodes())
 	}
 	return f.Select(v.Members)

@@ -58,6 +58,9 @@ type View struct {
 	Scope string
 	// SiteProblem is the reason why the instances of another site may be old or missing, or "".
 	SiteProblem string
+	// Partial means that Members was not read, because the agent sees another live member. A [Guard]
+	// that accepts the view would also accept the whole one.
+	Partial bool
 
 	nodes []Member // see WithNodes; nil without it
 }
@@ -105,7 +108,7 @@ func siteSuffix(site string) string {
 
 func byName(a, b Member) int { return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Site, b.Site)) }
 
-// WithNodes returns a view that takes its instances from these nodes. site is the site of all of
+// WithNodes returns a view in which filters select from these nodes. site is the site of all of
 // them, or "" if each node names its own. Members does not change, because a [Guard] checks the
 // agent's own cluster.
 func (v View) WithNodes(site string, nodes []api.Member) View {
@@ -137,6 +140,17 @@ func (v View) Member(name string) (Member, bool) {
 		return Member{}, false
 	}
 	return v.Members[i], true
+}
+
+// ExternalInstance returns the first external node that has an instance with this ID, as its Instance.
+func (v View) ExternalInstance(id string) (Member, bool) {
+	for _, node := range v.External {
+		if at := slices.IndexFunc(node.Services, func(i service.Instance) bool { return i.ID == id }); at >= 0 {
+			node.Instance = &node.Services[at]
+			return node, true
+		}
+	}
+	return Member{}, false
 }
 
 // Counts returns the number of members for every status.

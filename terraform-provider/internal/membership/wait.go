@@ -57,8 +57,11 @@ func (e *WaitError) Error() string {
 		if e.Instances {
 			what = "instances"
 		}
-		return fmt.Sprintf("%d of %d %s after %s; selected: %s; the agent sees: %s",
-			e.counted(), e.Want.Min, what, elapsed, Summary(e.Selected), Summary(e.Seen))
+		text := fmt.Sprintf("%d of %d %s after %s; selected: %s", e.counted(), e.Want.Min, what, elapsed, Summary(e.Selected))
+		if len(e.Seen) == 0 { // the view was partial
+			return text
+		}
+		return text + "; the agent sees: " + Summary(e.Seen)
 	default:
 		return fmt.Sprintf("the selection did not stay unchanged for %s within %s; selected at "+
 			"the end: %s",

@@ -12,6 +12,7 @@ import (
 
 	"github.com/gossip/gossip/agent/buildinfo"
 	"github.com/gossip/gossip/terraform-provider/internal/provider"
+	"github.com/gossip/gossip/terraform-provider/internal/session"
 )
 
 const usage = `Usage: terraform-provider-gossip [options] [install | version]
@@ -60,6 +61,7 @@ func Main(version, commit string) {
 		Debug:           *debug,
 		ProtocolVersion: 6,
 	})
+	session.LogOut()
 	if err != nil {
 		log.Fatal(err)
 	}

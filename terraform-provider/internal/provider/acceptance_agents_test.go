@@ -54,6 +54,7 @@ data "gossip_member" "db" {
 resource "gossip_event" "deploy" {
   name       = "deploy"
   payload    = %q
+  wait       = { timeout = "0s" } # only a stream reads it
   depends_on = [gossip_join.db]
 }
 `, loner.RPCAddr(), cluster[0].GossipAddr(), cluster[1].GossipAddr(), loner.GossipAddr(), release)

@@ -3,7 +3,6 @@ package provider
 import (
 	"context"
 	"fmt"
-	"time"
 
 	"github.com/hashicorp/terraform-plugin-framework-validators/stringvalidator"
 	"github.com/hashicorp/terraform-plugin-framework/action"
@@ -27,10 +26,9 @@ func newEventAction() action.Action {
 	attributes["payload"] = optionalString("Payload as text. Conflicts with `payload_base64`.",
 		stringvalidator.ConflictsWith(path.MatchRoot("payload_base64")))
 	attributes["coalesce"] = optionalBool(descCoalesce)
-	attributes["wait_timeout"] = optionalString("How long to wait for receipts. The action fails if a member "+
-		"did not receive the event or its handler failed. Not supported by Serf agents. Without it, the action waits up to "+
-		"5 seconds, and only warns of failed handlers and of members that it has not reached.",
-		validate.Duration(time.Millisecond))
+	attributes["wait_timeout"] = optionalString("How long to wait for receipts, as `wait.timeout` of the resource. "+
+		"Without it, the action waits up to 5 minutes. It fails if a live member does not handle the event, or if no "+
+		"member has a handler. With `0s`, it neither waits nor requires a handler.", validate.Duration(0))
 
 	return &agentAction[eventActionModel]{
 		name: "event",
@@ -46,8 +44,7 @@ func newEventAction() action.Action {
 	}
 }
 
-// invoke fires the event. With wait_timeout, it waits for the receipts, and prints each as
-// progress.
+// invoke fires the event, waits for the receipts, and prints each as progress.
 func (m *eventActionModel) invoke(ctx context.Context, sh *shared, progress func(string), diags *diag.Diagnostics) {
 	event, err := m.event()
 	if err != nil {
@@ -66,7 +63,7 @@ func (m *eventActionModel) invoke(ctx context.Context, sh *shared, progress func
 	}
 
 	node, receipts, err := sh.fire(ctx, timeout, firing{EventReceiptsRequest: event, diags: diags}, wait)
-	addFireWarnings(diags, event.Name, receipts)
+	warnDown(diags, event.Name, receipts)
 
 	fired := err == nil || len(receipts.Receipts) > 0
 	if fired {
@@ -79,5 +76,5 @@ func (m *eventActionModel) invoke(ctx context.Context, sh *shared, progress func
 		addFireError(diags, event.Name, "", err)
 		return
 	}
-	warnUnhandled(diags, event.Name, receipts, adviceWhy)
+	warnUnhandled(diags, event.Name, receipts)
 }

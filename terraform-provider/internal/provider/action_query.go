@@ -43,7 +43,7 @@ func (m *queryActionModel) invoke(ctx context.Context, sh *shared, progress func
 		progress(node + ": " + text)
 	})
 	if err == nil {
-		err = m.checkResponses(result.queried, result.responses)
+		err = m.checkResponses(result)
 	}
 	if err != nil {
 		addError(diags, fmt.Sprintf("The query %q failed", m.Name.ValueString()), err)

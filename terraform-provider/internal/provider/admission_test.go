@@ -26,11 +26,11 @@ func clusterResources(t *testing.T) map[string]string {
 	return map[string]string{
 		"gossip_barrier":          `"min_alive": 1`,
 		"gossip_entry":            `"key": "k", "value": "v"`,
-		"gossip_event":            `"name": "deploy"`,
+		"gossip_event":            `"name": "deploy", "wait": {"timeout": "0s"}`,
 		"gossip_external_service": `"node": "rds", "name": "db", "address": "127.0.0.1"`,
 		"gossip_key":              keyOf(numberedKey(1), "1"),
 		"gossip_primary_key":      primaryOf(t, numberedKey(0)),
-		"gossip_query":            `"name": "load", "query_timeout": "10ms"`,
+		"gossip_query":            `"name": "load", "query_timeout": "10ms", "min_responses": 0`,
 	}
 }
 

@@ -6,32 +6,17 @@ import (
 	"github.com/gossip/gossip/agent/api"
 )
 
-// This file removes the output of handlers from results for write-only values. A handler can print
-// any part of the value in any encoding, so searching for the value is not enough. Warnings after an
-// event or a plain write never have the output, because Terraform does not tell a provider
-// which values are sensitive.
+// A handler can print any part of its payload or value in any encoding, and Terraform does not tell a
+// provider which values are sensitive. So no diagnostic has the output of an event or entry handler.
+//
+// The result of a rollout is a text that mixes the cause with such output. This file hides it for
+// write-only values.
 
 const concealed = "the output is hidden, because it may quote a secret"
 
 func conceal(text *string) {
 	if *text != "" {
 		*text = concealed
-	}
-}
-
-func concealReceipts(response api.EventReceiptsResponse) {
-	for _, receipt := range response.Receipts {
-		for i := range receipt.Handlers {
-			conceal(&receipt.Handlers[i].Output)
-		}
-	}
-}
-
-func concealEntryStatus(status api.KVStatusResponse) {
-	for _, member := range status.Members {
-		for i := range member.Handlers {
-			conceal(&member.Handlers[i].Output)
-		}
 	}
 }
 

@@ -253,7 +253,10 @@ func (c *core) planAll(blocks map[string]block) ([]step, string) {
 			actions = append(actions, step{name: name, block: b, create: true})
 		case b.replace || old.tainted || planned.replace:
 			if !old.tainted {
-				_, _ = c.plan(s, none, planned.private, b, &errs)
+				planned, _ = c.plan(s, none, planned.private, b, &errs)
+			}
+			if !b.before { // the deletion gets the private state of the planned creation
+				old.private = planned.private
 			}
 			actions = append(actions, step{name: name, block: b, create: true, destroy: true, old: old})
 		case !planned.value.Equal(prior.value):

@@ -79,7 +79,7 @@ func (m *oneMemberModel) fetch(ctx context.Context, sh *shared, diags *diag.Diag
 		wait.Min = 1
 	}
 
-	view, selected, err := selectMembers(ctx, sh.agent, wait, m.Guard.rule(), filter)
+	view, selected, err := selectFrom(ctx, sh.agent, sh.agent.Select, wait, m.Guard.rule(), filter)
 	warnIfLone(diags, view.Lone)
 	if err != nil {
 		addError(diags, fmt.Sprintf("The member %q could not be read", name), err)

@@ -91,7 +91,7 @@ func (m *membersModel) fetch(ctx context.Context, sh *shared, diags *diag.Diagno
 		filter.Name = expr
 	}
 
-	view, selected, err := selectMembers(ctx, sh.agent, waitCondition(m.Wait), m.Guard.rule(), filter)
+	view, selected, err := selectFrom(ctx, sh.agent, sh.agent.Select, waitCondition(m.Wait), m.Guard.rule(), filter)
 	warnIfLone(diags, view.Lone)
 	if err != nil {
 		addError(diags, "The members could not be read", err)

@@ -83,9 +83,9 @@ func newServiceDataSource() datasource.DataSource {
 func (m *serviceModel) fetch(ctx context.Context, sh *shared, diags *diag.Diagnostics) {
 	filter := m.filter()
 	filter.Instance.Name = m.Name.ValueString()
-	read := m.reader(sh.agent, filter)
+	read := m.reader(sh.agent)
 	if m.Failover.ValueBool() {
-		read = func(ctx context.Context) (membership.View, error) { return sh.agent.FailoverView(ctx, filter) }
+		read = sh.agent.FailoverView
 	}
 
 	view, selected, err := selectFrom(ctx, sh.agent, read, waitCondition(m.Wait), m.Guard.rule(), filter)

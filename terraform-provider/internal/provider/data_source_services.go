@@ -43,7 +43,7 @@ func newServicesDataSource() datasource.DataSource {
 // fetch lists the selected instances of all services, and their endpoints without those of backups.
 func (m *servicesModel) fetch(ctx context.Context, sh *shared, diags *diag.Diagnostics) {
 	filter := m.filter()
-	view, selected, err := selectFrom(ctx, sh.agent, m.reader(sh.agent, filter), nil, m.Guard.rule(), filter)
+	view, selected, err := selectFrom(ctx, sh.agent, m.reader(sh.agent), nil, m.Guard.rule(), filter)
 	warnIfLone(diags, view.Lone)
 	if err != nil {
 		addError(diags, "The services could not be read", err)

@@ -13,7 +13,7 @@ import (
 	"github.com/gossip/gossip/agent"
 )
 
-// Each failed handler is reported, but its output only with wait, and not for a write-only value.
+// Each failed handler is an error, without its output.
 func TestFailedHandlersAreReported(t *testing.T) {
 	t.Parallel()
 	log := filepath.Join(t.TempDir(), "log")
@@ -28,17 +28,18 @@ func TestFailedHandlersAreReported(t *testing.T) {
 		value   = "value_wo = \"hunter\"\nvalue_wo_version = 1\n"
 	)
 	rows := map[string]struct{ arguments, severity string }{
-		"gossip_event.plain":     {"name = \"deploy\"\npayload = sensitive(\"hunter\")", "warning"},
-		"gossip_event.shown":     {"name = \"deploy\"\npayload = \"of-event\"\nwait = {}", "error"},
-		"gossip_event.unhandled": {`name = "other"`, "warning"},
-		"gossip_event.secret":    {payload, "warning"},
+		"gossip_event.plain":     {"name = \"deploy\"\npayload = sensitive(\"hunter\")", "error"},
+		"gossip_event.sensitive": {"name = \"deploy\"\npayload = sensitive(\"hunter\")\nwait = {}", "error"},
+		"gossip_event.unhandled": {`name = "other"`, "error"},
+		"gossip_event.stream":    {"name = \"other\"\nwait = { timeout = \"0s\" }", ""},
+		"gossip_event.secret":    {payload, "error"},
 		"gossip_event.wait":      {payload + "wait = {}", "error"},
 		"gossip_event.handlers":  {payload + `gate = { query = "release", check_handlers = true }`, "error"},
-		"gossip_event.query":     {payload + `gate = { query = "release", timeout = "1ms" }`, "error"},
-		"gossip_entry.plain":     {"key = \"app/a\"\nvalue = sensitive(\"hunter\")", "warning"},
-		"gossip_entry.shown":     {"key = \"app/e\"\nvalue = \"of-entry\"\nwait = { timeout = \"5s\" }", "error"},
+		"gossip_event.query":     {payload + `gate = { query = "release", check_handlers = false, timeout = "1ms" }`, "error"},
+		"gossip_entry.plain":     {"key = \"app/a\"\nvalue = sensitive(\"hunter\")", "error"},
+		"gossip_entry.sensitive": {"key = \"app/e\"\nvalue = sensitive(\"hunter\")\nwait = { timeout = \"5s\" }", "error"},
 		"gossip_entry.unhandled": {value + `key = "other"`, ""},
-		"gossip_entry.secret":    {value + `key = "app/b"`, "warning"},
+		"gossip_entry.secret":    {value + `key = "app/b"`, "error"},
 		"gossip_entry.wait":      {value + "key = \"app/c\"\nwait = { timeout = \"3s\" }", "error"},
 		"gossip_entry.rollout":   {value + "key = \"app/d\"\nrollout {\nnames = [\"n1\"]\nno_drain = true\nforce = true\n}", "error"},
 	}
@@ -62,10 +63,8 @@ func TestFailedHandlersAreReported(t *testing.T) {
 			t.Errorf("%s has the secret, or cannot be read: %v", file, err)
 		}
 	}
-	for output, want := range map[string]bool{"OF-EVENT": true, "OF-ENTRY": true, "HUNTER": false} {
-		if strings.Contains(all, output) != want {
-			t.Errorf("the diagnostics contain %s: %t", output, !want)
-		}
+	if strings.Contains(all, "HUNTER") {
+		t.Error("the diagnostics have the secret")
 	}
 }
 

@@ -44,8 +44,8 @@ func (s entryObservation) save(ctx context.Context, private privateState, diags 
 }
 
 // reviewRollouts warns if rollouts may have left members with a value that differs from the entry.
-// It returns the ID of an unfinished rollout, or "". With secret, it hides the output of handlers.
-func (r *entryResource) reviewRollouts(ctx context.Context, entry api.Entry, secret bool, diags *diag.Diagnostics) string {
+// It returns the ID of an unfinished rollout, or "".
+func (r *entryResource) reviewRollouts(ctx context.Context, entry api.Entry, diags *diag.Diagnostics) string {
 	key := entry.Key
 	list, err := r.agent.Rollouts(ctx, key)
 	const importing = false
@@ -58,7 +58,7 @@ func (r *entryResource) reviewRollouts(ctx context.Context, entry api.Entry, sec
 		// All rollouts have ended. Looking for failed handlers asks every member, in every refresh.
 		// So do that only if a rollout has ended without success (was not promoted).
 		if slices.ContainsFunc(list, func(r api.Rollout) bool { return r.State != api.RolloutPromoted }) {
-			r.warnFailedHandlers(ctx, entry, secret, diags)
+			r.warnFailedHandlers(ctx, entry, diags)
 		}
 		return ""
 	}
@@ -72,33 +72,29 @@ func (r *entryResource) reviewRollouts(ctx context.Context, entry api.Entry, sec
 
 // warnFailedHandlers names the members whose handlers have failed with the present value. An agent
 // repeats such a handler, so one that has not ended is named, too.
-func (r *entryResource) warnFailedHandlers(ctx context.Context, entry api.Entry, secret bool, diags *diag.Diagnostics) {
+func (r *entryResource) warnFailedHandlers(ctx context.Context, entry api.Entry, diags *diag.Diagnostics) {
 	status, err := r.agent.EntryStatus(ctx, entry.Key, entry.Version, time.Second)
 	if err != nil {
 		diags.AddWarning(fmt.Sprintf("Cannot check whether the members have applied the entry %q", entry.Key), explain(err))
 		return
 	}
-	if lines := handlerLines(status, secret, func(h api.KVHandler) bool { return h.State != "done" }); lines != "" {
+	if lines := handlerLines(status.Members, func(h api.KVHandler) bool { return h.State != entryHandlerDone }); lines != "" {
 		diags.AddWarning(fmt.Sprintf("Handlers have not succeeded with the present value of %q", entry.Key), fmt.Sprintf(
 			"These members may still run another value, such as that of a rollout that has failed:%s\n\nIf a handler fails, repair "+
 				"the cause, or apply a value that works. For details, run `gossip kv status %s`.", lines, entry.Key))
 	}
 }
 
-// handlerLines returns a line for each member with a handler that matches. With secret, it hides
-// the output of handlers.
-func handlerLines(status api.KVStatusResponse, secret bool, matches func(api.KVHandler) bool) string {
-	const shown = 20
-	if secret {
-		concealEntryStatus(status)
-	}
+// describeHandler omits the output of the handler: see conceal.go.
+func describeHandler(h api.KVHandler) string { return "handler " + h.Command + ": " + h.State }
 
+// handlerLines returns a line for each member with a handler that matches.
+func handlerLines(members []api.KVMember, matches func(api.KVHandler) bool) string {
+	const shown = 20
 	var lines []string
-	for _, m := range status.Members {
+	for _, m := range members {
 		if i := slices.IndexFunc(m.Handlers, matches); i >= 0 {
-			h := m.Handlers[i]
-			line := fmt.Sprintf("\n  - %s: handler %s: %s: %s", m.Name, h.Command, h.State, h.Output)
-			lines = append(lines, strings.TrimRight(line, ": "))
+			lines = append(lines, "\n  - "+m.Name+": "+describeHandler(m.Handlers[i]))
 		}
 	}
 
@@ -117,6 +113,7 @@ type entryChange struct {
 	diags          *diag.Diagnostics
 	timeout        time.Duration // of a request
 	rolloutTimeout time.Duration
+	waitsForAll    bool  // the argument wait demands more than a write's own confirmation
 	secret         bool  // the new or the earlier value is write-only
 	unprotected    bool  // this change has removed the protection
 	uncopied       error // why the written value may be only on the agent's host

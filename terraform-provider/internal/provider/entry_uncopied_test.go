@@ -21,8 +21,8 @@ func TestUnconfirmedEntryFailsAndIsRepeated(t *testing.T) {
 		before, config string
 		retry          effect
 	}{
-		"creation":           {"", large, toCreate},
-		"creation overwrite": {"", large + `, "overwrite": true`, toCreate},
+		"creation":           {"", large, toReplace},
+		"creation overwrite": {"", large + `, "overwrite": true`, toReplace},
 		"update":             {`"key": "k", "value": "small"`, large, toUpdate},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -1,7 +1,6 @@
 package provider
 
 import (
-	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -20,25 +19,16 @@ var lacksEntry = map[string]string{
 	api.KVSilent:  "did not respond",
 }
 
-// warnFailures waits briefly after a write without wait, and warns of members that have not
-// applied it.
-func (c *entryChange) warnFailures(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, c.timeout+briefWait)
-	defer cancel()
-	version := uint64(c.plan.Version.ValueInt64()) //nolint:gosec // not negative
-	status, err := c.agent.EntryStatus(ctx, c.write.Key, version, briefWait)
-	if err != nil { // the entry is written, and only wait requires a result
-		c.diags.AddWarning(fmt.Sprintf("Cannot check whether the members have applied the entry %q", c.write.Key), explain(err))
-		return
-	}
-	addEntryWarnings(c.diags, c.write.Key, version, status)
+// adviceKVStatus says where to find what a diagnostic omits.
+func adviceKVStatus(key string) string {
+	return "For details and the output of handlers, run `gossip kv status " + key + "`."
 }
 
 // addEntryWarnings names the members that lack this version of an entry, or whose handlers have
 // failed. Slow handlers cause no warning.
 func addEntryWarnings(diags *diag.Diagnostics, key string, version uint64, status api.KVStatusResponse) {
-	details := "For details, run `gossip kv status " + key + "`."
-	if status.Entry == nil || status.Entry.Version != version {
+	details := adviceKVStatus(key)
+	if !hasVersion(status, version) {
 		diags.AddWarning(fmt.Sprintf("The entry %q was changed again", key),
 			"Another write has replaced the value, so members may never apply it. Plan again and check the difference.")
 		return
@@ -65,9 +55,7 @@ func addEntryWarnings(diags *diag.Diagnostics, key string, version uint64, statu
 
 	// The handlers of those members have run for another version.
 	status.Members = slices.DeleteFunc(status.Members, func(m api.KVMember) bool { return lacking[m.Name] != "" })
-	const secret = true // Terraform does not tell a provider which values are sensitive
-	lines := handlerLines(status, secret, func(h api.KVHandler) bool { return h.State == "failed" })
-	if lines != "" {
+	if lines := handlerLines(status.Members, isFailed); lines != "" {
 		diags.AddWarning(fmt.Sprintf("Handlers of the entry %q have failed", key), "The entry was written, and the agents "+
 			"repeat these handlers:"+lines+"\n\nTo make this an error, set `wait`. "+details)
 	}

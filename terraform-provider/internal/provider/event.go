@@ -25,7 +25,9 @@ import (
 const (
 	defaultEventTimeout = 30 * time.Second
 	defaultReceiptWait  = 30 * time.Second
-	// briefWait is how long an event or an entry without wait looks for failed handlers.
+	// handlerWait is how long an event without the argument wait waits for its handlers.
+	handlerWait = 5 * time.Minute
+	// briefWait is how long to look for failed handlers if they cause only a warning.
 	briefWait = 5 * time.Second
 )
 
@@ -102,22 +104,33 @@ func (m *receiptsModel) limit() time.Duration {
 	return min(duration(m.Timeout, defaultReceiptWait), api.MaxReceiptWait)
 }
 
-// firing is an event, and how to report its result.
+// skipped reports whether the argument turns the wait off. m may be nil.
+func (m *receiptsModel) skipped() bool { return m != nil && m.limit() == 0 }
+
+// firing is an event, and where to report warnings.
 type firing struct {
 	api.EventReceiptsRequest
-	secret bool // hide the output of handlers
-	diags  *diag.Diagnostics
+	diags *diag.Diagnostics
 }
 
-// fire fires an event and returns the node name of the agent that sent it. If wait is not nil, fire
-// returns the receipts, and a [*receiptsError] if too many members did not handle the event.
+// fire fires an event, and returns the node name of the agent that sent it and the receipts. wait is
+// nil without that argument. The error is a [*receiptsError] if too many members did not handle the
+// event, and errNoHandler if none has a handler.
 func (sh *shared) fire(ctx context.Context, timeout time.Duration, event firing, wait *receiptsModel) (
 	node string, receipts api.EventReceiptsResponse, err error,
 ) {
-	if wait == nil {
-		node, err = sh.fireAndWarn(ctx, timeout, event)
-		return node, receipts, err
+	switch {
+	case wait == nil:
+		event.Wait = handlerWait
+		node, receipts, err = sh.fireAnyway(ctx, timeout, event)
+		if err != nil || len(receipts.Receipts) == 0 {
+			return node, receipts, err
+		}
+		return node, receipts, checkByDefault(receipts, event.Wait)
+	case wait.skipped():
+		return sh.fireAnyway(ctx, timeout, event)
 	}
+
 	event.Wait = wait.limit()
 	if node, receipts, err = event.send(ctx, timeout, sh.agent.Fire); err != nil {
 		return node, receipts, err
@@ -128,45 +141,51 @@ func (sh *shared) fire(ctx context.Context, timeout time.Duration, event firing,
 // fireFunc is [session.Agent.Fire] or [session.Agent.FireAnyway].
 type fireFunc func(context.Context, api.EventReceiptsRequest) (node string, _ api.EventReceiptsResponse, _ error)
 
-// send calls fire, and returns receipts that may be printed.
+// send calls fire within the timeout, to which the wait is added.
 func (f firing) send(
 	ctx context.Context, timeout time.Duration, fire fireFunc,
 ) (string, api.EventReceiptsResponse, error) {
 	ctx, cancel := operation(ctx, timeout+f.Wait)
 	defer cancel()
-	node, receipts, err := fire(ctx, f.EventReceiptsRequest)
-	if f.secret {
-		concealReceipts(receipts)
-	}
-	return node, receipts, err
+	return fire(ctx, f.EventReceiptsRequest)
 }
 
-// fireAndWarn fires an event that has no argument wait, and returns the node name of the agent. It
-// waits only briefly, and warns of all that a wait would report, except for slow handlers.
+// fireAnyway fires an event, and returns the receipts that it can get. If these were required, no event
+// could restart the agent, or reach the last hosts of a cluster whose other members are down.
+func (sh *shared) fireAnyway(ctx context.Context, timeout time.Duration, event firing) (
+	string, api.EventReceiptsResponse, error,
+) {
+	const advice = "If members lack the event, fire it again; for a resource, use `-replace`."
+	node, response, err := event.send(ctx, timeout, sh.agent.FireAnyway)
+	switch {
+	case errors.Is(err, session.ErrNoReceipts):
+		event.diags.AddWarning(fmt.Sprintf("The result of the event %q is unknown", event.Name),
+			"The agent closed the connection after the request, as it does if a handler restarts it. "+advice)
+	case errors.Is(err, session.ErrUnconfirmed):
+		event.diags.AddWarning(fmt.Sprintf("The event %q may not have reached other members", event.Name),
+			"The agent has fired it, but cannot collect receipts, as when it is isolated or has not joined. "+
+				"Check it with `gossip status`. "+advice)
+	default:
+		return node, response, err
+	}
+	return node, api.EventReceiptsResponse{}, nil
+}
+
+// fireAndWarn fires an event whose handlers must not fail the apply, and returns the node name of the
+// agent. It waits only briefly, and warns of all that a wait would report, except for slow handlers.
 func (sh *shared) fireAndWarn(ctx context.Context, timeout time.Duration, event firing) (string, error) {
 	event.Wait = briefWait
-	node, response, err := event.send(ctx, timeout, sh.agent.FireAnyway)
-	if errors.Is(err, session.ErrNoReceipts) {
-		// If this were an error, an event that restarts agents could never be applied.
-		event.diags.AddWarning(fmt.Sprintf("The result of the event %q is unknown", event.Name), "The agent closed the connection "+
-			"after the request, as it does if a handler restarts it. "+
-			"If members lack the event, fire it again; for a resource, use `-replace`.")
-		return node, nil
-	}
-	if errors.Is(err, session.ErrUnconfirmed) {
-		event.diags.AddWarning(fmt.Sprintf("The event %q may not have reached other members", event.Name), "The agent has fired it, "+
-			"but cannot collect receipts, as when it is isolated or has not joined. Check it with `gossip status`. "+
-			"If members lack the event, fire it again; for a resource, use `-replace`.")
-		return node, nil
-	}
+	node, response, err := sh.fireAnyway(ctx, timeout, event)
 	if err != nil {
 		return node, err
 	}
 
-	addFireWarnings(event.diags, event.Name, response)
+	warnDown(event.diags, event.Name, response)
+	if lacksHandler(response) {
+		event.diags.AddWarning(fmt.Sprintf("No handler ran for the event %q", event.Name), explain(errNoHandler))
+	}
 	response.Receipts = slices.DeleteFunc(response.Receipts, isOnlySlow)
-	warnUnhandled(event.diags, event.Name, response,
-		"To make a failure an error with the output, set `wait`, or `wait_timeout` of an action.")
+	warnUnhandled(event.diags, event.Name, response)
 	return node, nil
 }
 
@@ -178,12 +197,11 @@ func isOnlySlow(receipt api.EventReceipt) bool {
 	})
 }
 
-const adviceWhy = "For details, run `gossip why NODE` or read the log of the agent."
+const adviceWhy = "The output of a handler is in the log of the agent on that member, as in " +
+	"`journalctl -u gossip`. For other causes, run `gossip why NODE`."
 
 // warnUnhandled names the members that did not handle an event, although its firing has succeeded.
-// It removes the output of handlers from the response.
-func warnUnhandled(diags *diag.Diagnostics, event string, response api.EventReceiptsResponse, advice string) {
-	concealReceipts(response)
+func warnUnhandled(diags *diag.Diagnostics, event string, response api.EventReceiptsResponse) {
 	lines := failures(response)
 	for _, receipt := range response.Receipts {
 		switch receipt.Status {
@@ -200,13 +218,26 @@ func warnUnhandled(diags *diag.Diagnostics, event string, response api.EventRece
 	slices.Sort(lines)
 	diags.AddWarning(fmt.Sprintf("Not all members have handled the event %q", event),
 		"These members have not reported a success:\n"+printable(strings.Join(lines, "\n"))+
-			"\n\nThe next apply does not repeat the event for them. "+advice)
+			"\n\nThe next apply does not repeat the event for them. "+adviceWhy)
 }
 
 // errNoResult reports that an event was fired, but that the response does not show its result.
 var errNoResult = errors.New("the response of the agent is incomplete")
 
-// checkReceipts returns nil only if the response shows that at most accepted members failed.
+// errNoHandler reports an event that no member has handled, as after a typing error in its name.
+var errNoHandler = errors.New("no live member has a handler for it; check the name of the event, and " +
+	"`event_handlers` of the agents")
+
+// lacksHandler reports whether each member has reported that it has no handler. Unlike
+// [api.EventReceiptsResponse.NoHandler], it does not count a member that has left: its handler may have
+// stopped the agent.
+func lacksHandler(response api.EventReceiptsResponse) bool {
+	mayHaveHandler := func(r api.EventReceipt) bool { return r.Status != api.ReceiptNoHandler }
+	return len(response.Receipts) > 0 && !slices.ContainsFunc(response.Receipts, mayHaveHandler)
+}
+
+// checkReceipts returns nil only if the response shows that at most accepted members failed, and that
+// one may have a handler.
 func checkReceipts(response api.EventReceiptsResponse, accepted int64) error {
 	failed := failures(response)
 	switch {
@@ -216,19 +247,38 @@ func checkReceipts(response api.EventReceiptsResponse, accepted int64) error {
 		return fmt.Errorf("%w: it reports a failure, but names no member", errNoResult)
 	case int64(len(failed)) > accepted:
 		return &receiptsError{members: len(response.Receipts), accepted: accepted, failed: failed}
+	case lacksHandler(response):
+		return errNoHandler
 	}
 	return nil
 }
 
-// addFireWarnings reports members that the result does not cover, and an event without handlers.
-func addFireWarnings(diags *diag.Diagnostics, event string, response api.EventReceiptsResponse) {
+// checkByDefault is checkReceipts for an event without the argument wait, which has waited up to limit.
+// A handler may restart its agent, so results that a restart has lost are no failure.
+func checkByDefault(response api.EventReceiptsResponse, limit time.Duration) error {
+	if lacksHandler(response) {
+		return errNoHandler
+	}
+
+	// An agent that stops answers early, with the receipts that it has so far.
+	stopped := time.Duration(response.Took) < limit-time.Second && slices.ContainsFunc(response.Receipts, isOnlySlow)
+	members := len(response.Receipts)
+	response.Receipts = slices.DeleteFunc(slices.Clone(response.Receipts), func(r api.EventReceipt) bool {
+		unfinished := isOnlySlow(r) || r.Status == api.ReceiptMissing || r.Status == api.ReceiptSilent
+		return r.Status == api.ReceiptDied || (stopped && unfinished)
+	})
+
+	if failed := failures(response); len(failed) > 0 {
+		return &receiptsError{members: members, failed: failed}
+	}
+	return nil
+}
+
+// warnDown reports members that the result does not cover.
+func warnDown(diags *diag.Diagnostics, event string, response api.EventReceiptsResponse) {
 	if len(response.Down) > 0 {
 		diags.AddWarning(fmt.Sprintf("Members were down when the event %q was fired", event),
 			"These members may handle it later, or never: "+strings.Join(response.Down, ", "))
-	}
-	if response.NoHandler() {
-		diags.AddWarning(fmt.Sprintf("No handler ran for the event %q", event),
-			"No live member has a handler for it. Check the name of the event, and `event_handlers` of the agents.")
 	}
 }
 
@@ -256,6 +306,10 @@ func addFireError(diags *diag.Diagnostics, event, next string, err error) {
 	case errors.As(err, &receipts):
 		summary = fmt.Sprintf("The event %q was fired, but members did not handle it", event)
 		detail += "\n\n" + adviceWhy
+	case errors.Is(err, errNoHandler):
+		summary = fmt.Sprintf("The event %q was fired, but no handler ran", event)
+		detail += "\n\nIf the event needs no handler, as for a fleet of zero hosts or a program that reads the event " +
+			"stream, set `wait = { timeout = \"0s\" }`, or `wait_timeout = \"0s\"` in an action."
 	case errors.Is(err, errNoResult):
 		summary = fmt.Sprintf("The event %q was fired, but its result is unknown", event)
 		detail += "\n\nCheck that the agent is a live member, and not newer than the provider."
@@ -269,7 +323,8 @@ func addFireError(diags *diag.Diagnostics, event, next string, err error) {
 	diags.AddError(summary, detail)
 }
 
-// failures returns a line for each member that did not receive the event or did not handle it.
+// failures returns a line for each member that did not receive the event or did not handle it. It
+// omits the output of handlers: see conceal.go.
 func failures(response api.EventReceiptsResponse) []string {
 	reasons := map[string]string{
 		api.ReceiptFailed:  "the handler failed",
@@ -291,12 +346,8 @@ func failures(response api.EventReceiptsResponse) []string {
 
 		var runs []string
 		for _, run := range receipt.Handlers {
-			if run.State != "ok" {
-				text := run.Command + ": " + cmp.Or(run.Error, run.State)
-				if run.Output != "" {
-					text += ": " + run.Output
-				}
-				runs = append(runs, text)
+			if run.State != api.HandlerOK {
+				runs = append(runs, run.Command+": "+cmp.Or(run.Error, run.State))
 			}
 		}
 

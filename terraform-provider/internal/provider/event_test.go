@@ -6,7 +6,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hashicorp/terraform-plugin-framework/diag"
 	"github.com/hashicorp/terraform-plugin-go/tftypes"
 
 	"github.com/gossip/gossip/agent/api"
@@ -26,6 +25,8 @@ func TestCheckReceipts(t *testing.T) {
 		{false, []string{"no-handler", "died"}, 0, "failed before it reported"},
 		{false, []string{"ok", ""}, 0, "cannot be read"},
 		{true, []string{"postponed"}, 0, `"postponed"`},
+		{true, []string{"no-handler", "no-handler"}, 1, "no live member has a handler"},
+		{true, []string{"no-handler", "gone"}, 0, ""},
 		{true, nil, 1, "no receipts"},
 		{false, []string{"ok"}, 1, "names no member"},
 	} {
@@ -40,27 +41,8 @@ func TestCheckReceipts(t *testing.T) {
 	}
 }
 
-func TestFireWarnings(t *testing.T) {
-	t.Parallel()
-	for _, tc := range []struct {
-		status string
-		down   []string
-		want   string
-	}{
-		{api.ReceiptOK, nil, ""},
-		{api.ReceiptUnknown, nil, ""},
-		{api.ReceiptNoHandler, nil, "No live member has a handler"},
-		{api.ReceiptOK, []string{"web-1", "web-2"}, "web-1, web-2"},
-	} {
-		var diags diag.Diagnostics
-		addFireWarnings(&diags, "deploy", api.EventReceiptsResponse{Receipts: []api.EventReceipt{{Status: tc.status}}, Down: tc.down})
-		if diags.HasError() || (len(diags) == 0) != (tc.want == "") || len(diags) > 0 && !strings.Contains(diags[0].Detail(), tc.want) {
-			t.Errorf("%+v: got %v", tc, diags)
-		}
-	}
-}
-
-// Without wait, the event is fired once in each situation, and a slow handler causes no warning.
+// Without wait, the event is fired once in each situation. It fails unless the members have handled it,
+// or their results cannot be known.
 func TestEventWithoutWait(t *testing.T) {
 	t.Parallel()
 	answers := func(status string) func(*fakeAgent) {
@@ -68,34 +50,119 @@ func TestEventWithoutWait(t *testing.T) {
 	}
 	for name, tc := range map[string]struct {
 		prepare func(*fakeAgent)
-		warning string
+		fails   bool
+		says    string
 		plain   int // requests without receipts
 	}{
-		"Serf agent":  {func(*fakeAgent) {}, "", 1},
-		"Serf member": {answers(api.ReceiptUnknown), "", 0},
-		"silent":      {answers(api.ReceiptSilent), "n2: did not respond", 0},
-		"missing":     {answers(api.ReceiptMissing), "n2: did not receive", 0},
-		"replaced":    {answers(api.ReceiptSuperseded), "n2: a newer event", 0},
-		"no handler":  {answers(api.ReceiptNoHandler), "No live member has a handler", 0},
-		"Serf, down":  {func(a *fakeAgent) { listPeers(a, "failed") }, "or never: web-2", 1},
-		"slow":        {answers(api.ReceiptRunning), "", 0},
-		"failed":      {answers(api.ReceiptFailed), "n2: the handler failed", 0},
-		"isolated":    {func(a *fakeAgent) { a.BecomeOurs(); a.Fail(api.CommandEventReceipts, "isolated") }, "isolated", 1},
-		"restarted":   {func(a *fakeAgent) { a.BecomeOurs(); a.Drop(api.CommandEventReceipts, 2) }, "closed the connection", 0},
+		"handled":     {prepare: answers(api.ReceiptOK)},
+		"Serf agent":  {prepare: func(*fakeAgent) {}, plain: 1},
+		"Serf member": {prepare: answers(api.ReceiptUnknown)},
+		"Serf, down":  {prepare: func(a *fakeAgent) { listPeers(a, "failed") }, says: "or never: web-2", plain: 1},
+		"replaced":    {prepare: answers(api.ReceiptSuperseded), says: "n2: a newer event"},
+		"left":        {prepare: answers(api.ReceiptGone), says: "n2: left"},
+		"died":        {prepare: answers(api.ReceiptDied), says: "n2: restarted or failed"},
+		"isolated":    {prepare: func(a *fakeAgent) { a.BecomeOurs(); a.Fail(api.CommandEventReceipts, "isolated") }, says: "isolated", plain: 1},
+		"restarted":   {prepare: func(a *fakeAgent) { a.BecomeOurs(); a.Drop(api.CommandEventReceipts, 2) }, says: "closed the connection"},
+		"not founded": {prepare: func(a *fakeAgent) {
+			a.BecomeOurs()
+			a.SetStat("view", "synced", "false")
+			a.SetStat(api.StatsWaits, "founding", "it was invited")
+		}, says: "has not joined", plain: 1},
+
+		"silent":     {prepare: answers(api.ReceiptSilent), fails: true, says: "n2: did not respond"},
+		"missing":    {prepare: answers(api.ReceiptMissing), fails: true, says: "n2: did not receive"},
+		"no handler": {prepare: answers(api.ReceiptNoHandler), fails: true, says: `timeout = "0s"`},
+		"too slow":   {prepare: answers(api.ReceiptRunning), fails: true, says: "n2: the handler was still running"},
+		"failed":     {prepare: answers(api.ReceiptFailed), fails: true, says: "n2: the handler failed"},
 	} {
 		a := newFakeAgent(t, "n1", "")
 		tc.prepare(a)
 		arguments := map[string]tftypes.Value{"name": text("deploy")}
 		c := newCore(t, "gossip_event", a.Addr())
 		errs := c.apply(map[string]block{"e": {arguments: arguments}})
-		if errs != "" || a.Calls(api.CommandEvent) != tc.plain || a.Calls(api.CommandEventReceipts) > 1 {
-			t.Errorf("%s: got %q after the events %v", name, errs, a.Requests().Events)
+		if (errs != "") != tc.fails || c.state["e"].tainted != tc.fails {
+			t.Errorf("%s: got the errors %q, and the state %v", name, errs, c.state)
+		}
+		if a.Calls(api.CommandEvent) != tc.plain || len(a.Requests().Events) > 1+tc.plain {
+			t.Errorf("%s: got the events %v", name, a.Requests().Events)
 		}
 		_, ofAction := serve(t, a).invoke("gossip_event", arguments)
-		for _, got := range []string{c.warnings.String(), ofAction} {
-			if (got == "") != (tc.warning == "") || !strings.Contains(got, tc.warning) {
-				t.Errorf("%s: got the warning %q, want %q", name, got, tc.warning)
+		for _, got := range []string{errs + c.warnings.String(), ofAction} {
+			if (got == "") != (tc.says == "") || !strings.Contains(got, tc.says) {
+				t.Errorf("%s: got %q, want %q", name, got, tc.says)
 			}
+		}
+	}
+}
+
+// An agent that a handler stops can still answer, with the results that it has.
+func TestAgentStopsDuringTheWait(t *testing.T) {
+	t.Parallel()
+	for other, fails := range map[string]bool{api.ReceiptOK: false, api.ReceiptSilent: false, api.ReceiptFailed: true} {
+		response := api.EventReceiptsResponse{
+			Took:     api.Duration(7 * time.Second),
+			Receipts: []api.EventReceipt{{Node: "n1", Status: api.ReceiptRunning}, {Node: "n2", Status: other}},
+		}
+		if err := checkByDefault(response, 5*time.Minute); (err != nil) != fails {
+			t.Errorf("%s: got %v", other, err)
+		}
+	}
+}
+
+// A mistyped name fails with each kind of wait, unless the configuration does not ask for handlers.
+func TestEventWithoutHandler(t *testing.T) {
+	t.Parallel()
+	for arguments, fails := range map[string]bool{
+		``:                               true,
+		`"wait": {}`:                     true,
+		`"wait": {"accept_failures": 9}`: true,
+		`"gate": {"query": "q"}`:         true,
+		`"gate": {"service": "web"}`:     true,
+		`"wait": {"timeout": "0s"}`:      false,
+		`"gate": {"query": "q"}, "wait": {"timeout": "0s"}`: false,
+		`"gate": {"query": "q", "check_handlers": false}`:   false,
+	} {
+		agent, c := newEventCore(t)
+		agent.SetTags(map[string]string{"svc:web": "80"})
+		agent.BecomeOurs(api.EventReceipt{Node: "n1", Status: api.ReceiptNoHandler})
+		answering(agent, map[string]string{"n1": "ok"})
+		errs := c.applyPlan(c.plans(toCreate, deployWith(arguments)))
+		if (errs != "") != fails || strings.Contains(errs, "no handler ran") != fails {
+			t.Errorf("%s: the errors are %q", arguments, errs)
+		}
+		wantEvents(t, agent, "deploy:")
+	}
+}
+
+// A query that any release answers must not hide that all handlers have failed.
+func TestGateChecksHandlersByDefault(t *testing.T) {
+	t.Parallel()
+	for arguments, fails := range map[string]bool{
+		`"gate": {"query": "q"}`:                                 true,
+		`"gate": {"query": "q", "check_handlers": false}`:        false,
+		`"gate": {"query": "q"}, "wait": {"accept_failures": 1}`: false,
+	} {
+		agent, c := newEventCore(t)
+		agent.BecomeOurs(api.EventReceipt{Node: "n1", Status: api.ReceiptFailed})
+		answering(agent, map[string]string{"n1": "ok"})
+		if errs := c.applyPlan(c.plans(toCreate, deployWith(arguments))); (errs != "") != fails {
+			t.Errorf("%s: the errors are %q", arguments, errs)
+		}
+	}
+}
+
+// A destroy must remain possible, whatever the handlers do.
+func TestOnDestroyOnlyWarns(t *testing.T) {
+	t.Parallel()
+	for status, want := range map[string]string{
+		api.ReceiptFailed: "n1: the handler failed", api.ReceiptNoHandler: "No handler ran", api.ReceiptRunning: "",
+	} {
+		agent, c := newEventCore(t)
+		c.applies(toCreate, deployWith(`"on_destroy": {"name": "end"}`))
+		agent.BecomeOurs(api.EventReceipt{Node: "n1", Status: status})
+		c.wantWarning(nil, want)
+		if got := agent.Requests().Waits; !slices.Equal(got, []time.Duration{5 * time.Second}) {
+			t.Errorf("%s: the waits are %v", status, got)
 		}
 	}
 }
@@ -124,7 +191,7 @@ func TestOnlySlow(t *testing.T) {
 func TestEventWaitTime(t *testing.T) {
 	t.Parallel()
 	for arguments, want := range map[string]time.Duration{
-		``:                          5 * time.Second,
+		``:                          5 * time.Minute,
 		`"wait": {}`:                30 * time.Second,
 		`"wait": {"timeout": "1h"}`: 10 * time.Minute,
 		`"gate": {"query": "q", "check_handlers": true}`:                            time.Minute,
@@ -141,19 +208,21 @@ func TestEventWaitTime(t *testing.T) {
 	}
 }
 
-// An error has the output of a failed handler, unless the payload is write-only. It omits handlers
-// that have succeeded.
-func TestEventErrorHasOutput(t *testing.T) {
+// An error names the member, the failed handler and its exit code. It omits the output, which can
+// quote a sensitive payload.
+func TestEventErrorHasNoOutput(t *testing.T) {
 	t.Parallel()
-	for payload, shown := range map[string]bool{`"payload": "p"`: true, `"payload_wo": "p", "payload_wo_version": "1"`: false} {
+	for _, arguments := range []string{``, `"wait": {}`, `"gate": {"query": "q", "check_handlers": true}`} {
 		agent, c := newEventCore(t)
 		agent.BecomeOurs(api.EventReceipt{Node: "n1", Status: api.ReceiptFailed, Handlers: []api.HandlerRun{
 			{Command: "notify.sh", State: "ok"},
-			{Command: "deploy.sh", State: api.HandlerFailed, Output: "hunter"},
+			{Command: "deploy.sh", State: api.HandlerFailed, Error: "exit status 3", Output: "hunter"},
 		}})
-		errs := c.applyPlan(c.plans(toCreate, deployWith(payload+`, "wait": {}`)))
-		if !strings.Contains(errs, "deploy.sh") || strings.Contains(errs, "notify.sh") || strings.Contains(errs, "hunter") != shown {
-			t.Errorf("%s: the errors are %q", payload, errs)
+		errs := c.applyPlan(c.plans(toCreate, deployWith(fields(`"payload": "hunter"`, arguments))))
+		wantError(t, errs, "n1: the handler failed (deploy.sh: exit status 3)")
+		wantError(t, errs, "journalctl")
+		if strings.Contains(errs+c.warnings.String(), "hunter") {
+			t.Errorf("%s: got %q and %q", arguments, errs, &c.warnings)
 		}
 	}
 }
@@ -206,7 +275,7 @@ func TestActionEventResult(t *testing.T) {
 	}
 }
 
-// An event without wait only warns of missed members, but fails if it was not fired.
+// An event without wait fails if it was not fired.
 func TestEventWithoutWaitFails(t *testing.T) {
 	t.Parallel()
 	for name, prepare := range map[string]func(*fakeAgent){

@@ -343,7 +343,9 @@ func (a *fakeAgent) answer(command string, dec *codec.Decoder, authed *bool) (st
 		a.requests.Events = append(a.requests.Events, api.EventRequest{Name: r.Name, Payload: r.Payload, Coalesce: r.Coalesce})
 		a.requests.Waits = append(a.requests.Waits, r.Wait)
 		failed := slices.ContainsFunc(a.receipts, func(r api.EventReceipt) bool { return !r.Acceptable() })
-		body = api.EventReceiptsResponse{OK: !failed, LTime: uint64(len(a.requests.Events)), Receipts: a.receipts}
+		body = api.EventReceiptsResponse{
+			OK: !failed, LTime: uint64(len(a.requests.Events)), Receipts: a.receipts, Took: api.Duration(r.Wait),
+		}
 	case *api.ClusterFoundRequest:
 		body = api.ClusterFoundResponse{Founded: text == "" || strings.Contains(text, "is founded")}
 	case *api.KVListRequest:

@@ -189,16 +189,27 @@ func (h handlerResults) faults(approved []string) map[string]string {
 	return faults
 }
 
+// skipsHandlers reports whether the gate ignores the results of handlers. Without a query it needs them.
+// With one, check_handlers decides, and defaults to true unless the event has its own wait.
+func (m *gateModel) skipsHandlers(wait *receiptsModel) bool {
+	if m.CheckHandlers.IsNull() {
+		return known(m.Query) && wait != nil
+	}
+	return known(m.Query) && !m.CheckHandlers.ValueBool()
+}
+
 // fire fires the event, and returns the node name of the agent and the receipts. If the gate checks
 // handlers, it also returns their results, and a [*receiptsError] if the gate cannot pass with
 // them. m is nil without a gate, and wait is nil without the argument wait.
 func (m *gateModel) fire(ctx context.Context, sh *shared, timeout time.Duration, event firing, wait *receiptsModel) (
 	node string, receipts api.EventReceiptsResponse, handlers handlerResults, err error,
 ) {
-	// A gate without a query always checks the handlers.
-	checksHandlers := m != nil && (!known(m.Query) || m.CheckHandlers.ValueBool())
-	if !checksHandlers {
+	switch {
+	case m == nil, wait.skipped(), wait != nil && m.skipsHandlers(wait):
 		node, receipts, err = sh.fire(ctx, timeout, event, wait)
+		return node, receipts, handlers, err
+	case m.skipsHandlers(wait):
+		node, err = sh.fireAndWarn(ctx, timeout, event)
 		return node, receipts, handlers, err
 	}
 
@@ -219,8 +230,11 @@ func (m *gateModel) fire(ctx context.Context, sh *shared, timeout time.Duration,
 	} else {
 		node, receipts, err = m.fireForReceipts(ctx, sh, timeout, event)
 	}
+	if err == nil && lacksHandler(receipts) {
+		err = errNoHandler
+	}
 	handlers = m.evaluateReceipts(receipts, members)
-	if len(handlers.absent) > 0 && !receipts.NoHandler() { // addFireWarnings reports if no member has one
+	if len(handlers.absent) > 0 && !lacksHandler(receipts) {
 		event.diags.AddWarning("Members of the gate have no handler: "+firstNames(handlers.absent),
 			"These members can pass with the former release, because they have no handler for the event: "+
 				printable(strings.Join(handlers.absent, ", "))+". Check `event_handlers` of their agents.")
@@ -274,6 +288,9 @@ func (m *gateModel) fireForReceipts(ctx context.Context, sh *shared, timeout tim
 ) {
 	waiting := event
 	waiting.Wait = min(duration(m.Timeout, defaultGateTimeout), api.MaxReceiptWait)
+	if known(m.Query) && m.CheckHandlers.IsNull() {
+		return sh.fireAnyway(ctx, timeout, waiting)
+	}
 	node, receipts, err := waiting.send(ctx, timeout, sh.agent.Fire)
 	if !known(m.Query) {
 		return node, receipts, err // the gate depends on the receipts, so each error counts
@@ -281,7 +298,7 @@ func (m *gateModel) fireForReceipts(ctx context.Context, sh *shared, timeout tim
 
 	// A Serf agent has fired nothing. Fire the event without waiting for receipts.
 	if errors.Is(err, session.ErrUnsupported) {
-		return sh.fire(ctx, timeout, event, nil)
+		return sh.fireAnyway(ctx, timeout, event)
 	}
 
 	// The event may have restarted the agent before it could answer. The query will show whether

@@ -279,7 +279,7 @@ func (g *serviceGate) dropExcusesOfInstalled(ctx context.Context) error {
 		return err
 	}
 	sent, err := g.sh.sendQuery(ctx, query, nil)
-	for _, name := range rule.evaluate(sent.queried, sent.responses).expected {
+	for _, name := range rule.evaluate(sent.queried, sent.Responses).expected {
 		g.own.Members[name].Baseline.Limit(&gate.Baseline{}) // an empty baseline excuses nothing
 	}
 	return err

@@ -70,12 +70,12 @@ func (a *instanceArguments) filter() membership.Filter {
 }
 
 // reader returns how to read the datacenter.
-func (a *instanceArguments) reader(agent *session.Agent, filter membership.Filter) viewReader {
+func (a *instanceArguments) reader(agent *session.Agent) viewReader {
 	if a.Datacenter.IsNull() {
-		return agent.View
+		return agent.Select
 	}
-	return func(ctx context.Context) (membership.View, error) {
-		return agent.SiteView(ctx, a.Datacenter.ValueString(), filter.Services()...)
+	return func(ctx context.Context, filter membership.Filter) (membership.View, error) {
+		return agent.SiteView(ctx, a.Datacenter.ValueString(), filter)
 	}
 }
 

@@ -69,7 +69,7 @@ func TestMissedByQuery(t *testing.T) {
 		`"filter_tags": {"role": "wbe"}`: "No alive member matches",
 	} {
 		c := newCore(t, "gossip_query", a.Addr())
-		c.wantWarning(c.fromJSON(`{"name": "q", `+filter+`}`), want)
+		c.wantWarning(c.fromJSON(`{"name": "q", "min_responses": 0, `+filter+`}`), want)
 	}
 	if _, got := serve(t, a).invoke("gossip_query", map[string]tftypes.Value{"name": text("q")}); !strings.Contains(got, "down: failed") {
 		t.Errorf("the action says %q", got)

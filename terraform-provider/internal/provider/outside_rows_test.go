@@ -118,7 +118,7 @@ func externalServiceRow(t *testing.T) outsideRow {
 			}
 			return ""
 		},
-		update: outcome{"error", "1"}, twice: outcome{"replaces the external service", "20"}, destroy: outcome{"error", "2"},
+		update: outcome{"error", "1"}, twice: outcome{"error", "10"}, destroy: outcome{"error", "2"},
 	}
 }
 

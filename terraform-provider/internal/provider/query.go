@@ -2,6 +2,7 @@ package provider
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"regexp"
@@ -17,6 +18,7 @@ import (
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/terraform-provider/internal/membership"
+	"github.com/gossip/gossip/terraform-provider/internal/session"
 	"github.com/gossip/gossip/terraform-provider/internal/validate"
 )
 
@@ -49,7 +51,8 @@ func queryAttributes() map[string]schema.Attribute {
 		"query_timeout": optionalDuration("How long to wait for responses. The query ends early if all members have "+
 			"responded. Defaults to `5s`.", time.Millisecond),
 		"min_responses": optionalCount("Minimum number of members that must respond. If fewer do, the operation fails. "+
-			"Otherwise a warning names the missing members. Defaults to `0`.", 0),
+			"Otherwise a warning names the missing members. Without it, the operation fails if a handler fails, or if no "+
+			"member responds.", 0),
 	}
 }
 
@@ -70,6 +73,7 @@ func (a queryArguments) query() api.QueryRequest {
 		Payload:     []byte(a.Payload.ValueString()),
 		FilterNodes: elements(a.FilterNodes),
 		Timeout:     duration(a.QueryTimeout, defaultQueryResponse),
+		Reasons:     a.MinResponses.IsNull(),
 	}
 	slices.Sort(query.FilterNodes)
 	query.FilterTags, _ = mapElements(a.FilterTags)
@@ -81,10 +85,15 @@ func (a queryArguments) defaultTimeout() time.Duration {
 	return max(defaultQueryTimeout, a.query().Timeout+defaultRequestTimeout)
 }
 
-// checkResponses returns an error if fewer members than min_responses responded.
-func (a queryArguments) checkResponses(queried []string, responses map[string][]byte) error {
+// checkResponses returns an error if fewer members than min_responses responded. Without that
+// argument, the rule is that of checkHandlers.
+func (a queryArguments) checkResponses(result queryResult) error {
+	queried := result.queried
+	responses := result.Responses
 	least := a.MinResponses.ValueInt64()
 	switch {
+	case a.MinResponses.IsNull():
+		return a.checkHandlers(result)
 	case int64(len(responses)) >= least:
 		return nil
 	case len(queried) == 0:
@@ -99,11 +108,27 @@ func (a queryArguments) checkResponses(queried []string, responses map[string][]
 		len(responses), len(queried), a.query().Timeout, least, responded, a.Name.ValueString())
 }
 
+// checkHandlers returns an error if a handler has failed, or if no member has responded.
+func (a queryArguments) checkHandlers(result queryResult) error {
+	const optOut = "If that is expected, set `min_responses` to the number of responses that you need"
+	switch {
+	case len(result.Failed) > 0:
+		return fmt.Errorf("the handler failed on %d of %d members: %s.\n\n%s %s",
+			len(result.Failed), len(result.queried), strings.Join(sortedUnique(result.Failed), ", "), adviceWhy, optOut)
+	case len(result.queried) == 0:
+		return errors.New("no alive member matches the filters. " + optOut)
+	case len(result.Responses) == 0:
+		return fmt.Errorf("none of %d members responded within %s. Check that they have a handler for query:%s, and "+
+			"that it prints a response. %s", len(result.queried), a.query().Timeout, a.Name.ValueString(), optOut)
+	}
+	return nil
+}
+
 // queryResult is the result of sendQuery.
 type queryResult struct {
-	queried   []string          // the alive members that match the filters
-	responses map[string][]byte // by node name
-	skipped   map[string]string // the reason for each member that was meant, but not queried
+	session.Answers
+	queried []string          // the alive members that match the filters
+	skipped map[string]string // the reason for each member that was meant, but not queried
 }
 
 // sendQuery sends a query to the alive members that match its filters, until all have responded or
@@ -122,7 +147,7 @@ func (sh *shared) sendQuery(
 
 	result := selectRecipients(view, filter, query.FilterNodes)
 	if len(result.queried) > 0 {
-		result.responses, err = sh.agent.Query(ctx, query, result.queried, onResponse)
+		result.Answers, err = sh.agent.Query(ctx, query, result.queried, onResponse)
 	}
 	return result, err
 }
@@ -156,12 +181,12 @@ func selectRecipients(view membership.View, filter membership.Filter, nodes []st
 func (r queryResult) warnMissing(query string, diags *diag.Diagnostics) {
 	if len(r.queried) == 0 {
 		diags.AddWarning(fmt.Sprintf("The query %q was not sent", query),
-			"No alive member matches the filters. To make this an error, set `min_responses`.")
+			"No alive member matches the filters.")
 	}
 
 	missing := maps.Clone(r.skipped)
 	for _, name := range r.queried {
-		if _, responded := r.responses[name]; !responded {
+		if _, responded := r.Responses[name]; !responded {
 			missing[name] = "no response"
 		}
 	}

@@ -71,8 +71,7 @@ type renames struct {
 type role int
 
 const (
-	isStored    role = 1 << iota // a resource of the state has it
-	isDestroyed                  // that resource is destroyed
+	isDestroyed role = 1 << iota // a resource of the state has it, and is destroyed
 	isCreated                    // a new resource has it
 )
 
@@ -82,13 +81,6 @@ func (r *renames) add(a asset, more role) {
 		r.roles = map[asset]role{}
 	}
 	r.roles[a] |= more
-}
-
-// stored registers an asset of the state. If its resource is tainted, only the creation is planned.
-func (r *renames) stored(a asset) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.add(a, isStored)
 }
 
 // destroyed registers an asset that the plan destroys, and reports it if the plan may also create
@@ -111,7 +103,7 @@ func (r *renames) created(a asset, diags *diag.Diagnostics) {
 	r.add(a, isCreated)
 
 	if a.name != "" {
-		if r.roles[a]&(isStored|isDestroyed) != 0 {
+		if r.roles[a]&isDestroyed != 0 {
 			a.report(diags)
 		}
 		return

@@ -6,7 +6,6 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 	"unicode/utf8"
 
@@ -72,7 +71,8 @@ func (r *entryResource) Schema(_ context.Context, _ resource.SchemaRequest, resp
 		MarkdownDescription: "Writes an entry of the key-value store, which every gossip agent has. " +
 			"Members that are down get it when they return. If the entry is changed or deleted by " +
 			"something else, the next apply writes it again. If a rollout of another value has not ended, the " +
-			"apply aborts it. Destroying the resource deletes the entry, unless it is protected." + descChoice,
+			"apply aborts it. A replacement with the same key overwrites the entry, and a write keeps its flags. " +
+			"Destroying the resource deletes the entry, unless it is protected." + descChoice,
 		Attributes: map[string]schema.Attribute{
 			"key": schema.StringAttribute{
 				Required:            true,
@@ -95,16 +95,17 @@ func (r *entryResource) Schema(_ context.Context, _ resource.SchemaRequest, resp
 			"value_wo_version": optionalString("Any text or number. Change it together with `value_wo` to "+
 				"write the entry again.", stringvalidator.AlsoRequires(path.MatchRoot("value_wo"))),
 			"overwrite": optionalBool("Whether to overwrite or delete the entry even if it existed before " +
-				"the resource or has changed since the plan. If `false`, this is an error. Defaults to `false`."),
+				"the resource with another value, or has changed since the plan. If `false`, this is an error. Defaults to `false`."),
 			"protect": optionalBool("Whether only rollouts may change the key, as after `gossip kv protect`. A new value then " +
 				"requires the block `rollout`. `false` removes the protection. If not set, the key keeps the protection that it has."),
 			"delete_protected": optionalBool("Whether destroying the resource deletes the entry even if it is protected. Apply " +
 				"it before you destroy the resource. Defaults to `false`: the entry stays, with a warning."),
 			"wait": optionalObject("Waits until all live members have the entry and their handlers have "+
 				"succeeded. Otherwise, the apply fails and lists the other members. Members that run Serf "+
-				"are ignored. Without `wait` and `rollout`, the apply waits up to 5 seconds, "+
-				"and only warns of failed handlers and of members that it has not reached.", map[string]schema.Attribute{
-				"timeout": optionalDuration("Maximum time to wait. Defaults to `30s`; at most `10m`.", time.Millisecond),
+				"are ignored. Without `wait` and `rollout`, the apply waits up to 30 seconds until the handlers of one "+
+				"member have succeeded, and fails only if they have failed on all members that have one.", map[string]schema.Attribute{
+				"timeout": optionalDuration("Maximum time to wait. Defaults to `30s`; at most `10m`. With `0s`, the "+
+					"apply does not wait for handlers.", 0),
 			}),
 			"timeouts": timeoutsAttribute(map[string]string{
 				"create": "Timeout for writing the entry. The timeout of wait is added. Defaults to 30s, or 1h for a rollout.",
@@ -114,7 +115,7 @@ func (r *entryResource) Schema(_ context.Context, _ resource.SchemaRequest, resp
 
 			"version": computedInt64("Version of the entry, a number that grows with each change."),
 			"complete": computedBool("Whether `wait` has succeeded. If not, the next apply waits again. " +
-				"Null without `wait`."),
+				"Without `wait`, it is null, or `false` after the handlers have failed on all members."),
 		},
 		Blocks: map[string]schema.Block{"rollout": rolloutBlock()},
 	}
@@ -150,6 +151,10 @@ func (r *entryResource) ModifyPlan(ctx context.Context, req resource.ModifyPlanR
 	resp.Diagnostics.Append(req.Plan.Get(ctx, &plan)...)
 	if resp.Diagnostics.HasError() {
 		return
+	}
+
+	if req.State.Raw.IsNull() && known(plan.Key) {
+		saveSuccessor(ctx, resp.Private, plan.Key.ValueString(), &resp.Diagnostics)
 	}
 
 	// Register the entry, for other resources of this plan that have the same key.
@@ -192,6 +197,11 @@ func (m *entryModel) sameValue(state *entryModel) bool {
 		m.ValueWOVersion.Equal(state.ValueWOVersion)
 }
 
+// version returns the version of the entry, or 0 without one.
+func (m *entryModel) version() uint64 {
+	return uint64(m.Version.ValueInt64()) //nolint:gosec // not negative
+}
+
 // writeOnly reports whether the model has value_wo. A refresh can remove its value_wo_version.
 func (m *entryModel) writeOnly() bool {
 	return !m.Key.IsNull() && m.Value.IsNull() && m.ValueBase64.IsNull()
@@ -205,6 +215,9 @@ func (m *entryModel) staysBehind(protected bool) bool {
 
 func (r *entryResource) Create(ctx context.Context, req resource.CreateRequest, resp *resource.CreateResponse) {
 	r.apply(ctx, "create", req.Plan, req.Config, &resp.State, resp.Private, &resp.Diagnostics)
+	if resp.State.Raw.IsNull() {
+		r.keepReplaced(ctx, req.Plan, &resp.State, &resp.Diagnostics)
+	}
 }
 
 func (r *entryResource) Update(ctx context.Context, req resource.UpdateRequest, resp *resource.UpdateResponse) {
@@ -241,6 +254,7 @@ func (r *entryResource) apply(
 		diags:          diags,
 		secret:         plan.writeOnly() || state.writeOnly(),
 		timeout:        timeout,
+		waitsForAll:    waitLimit > 0,
 		rolloutTimeout: objectDuration(plan.Timeouts, operationName, defaultRolloutWait),
 	}
 	var err error
@@ -259,31 +273,18 @@ func (r *entryResource) apply(
 	}
 
 	saveUncopied(ctx, private, change.uncopied != nil, diags)
-	if change.uncopied != nil { // the state gets the version, or the next apply would report a conflict
+	written := !known(plan.Rollout) && !plan.Version.Equal(state.Version)
+	failedBefore := state.Complete.Equal(types.BoolValue(false))
+	switch {
+	case change.uncopied != nil: // the state gets the version, or the next apply would report a conflict
 		diags.AddError(uncopiedSummary, sentence(printable(change.uncopied.Error()))+"\n\nApply again when the "+
 			"agent reaches other members.")
-	} else if known(plan.Wait) {
-		ctx, cancel := operation(ctx, timeout)
-		defer cancel()
-		version := uint64(plan.Version.ValueInt64()) //nolint:gosec // not negative
-		status, err := r.agent.EntryStatus(ctx, plan.Key.ValueString(), version, waitLimit)
-		if change.secret {
-			concealEntryStatus(status)
+	case change.waitsForAll:
+		plan.Complete = types.BoolValue(change.awaitAll(ctx, waitLimit))
+	case !known(plan.Wait) && (written || failedBefore):
+		if ok := change.awaitFirst(ctx); !ok {
+			plan.Complete = types.BoolValue(false) // the next plan differs from it
 		}
-		if err == nil {
-			err = checkEntryStatus(status, version)
-		}
-		plan.Complete = types.BoolValue(err == nil)
-		if err != nil {
-			diags.AddAttributeError(path.Root("wait"), "The entry was written, but not all members have applied it",
-				explain(err)+"\n\nThe entry remains, and members that return get it. For details, run `gossip kv status "+
-					plan.Key.ValueString()+"`.")
-		} else {
-			addEntryWarnings(diags, plan.Key.ValueString(), version, status)
-		}
-	} else if !known(plan.Rollout) && !plan.Version.Equal(state.Version) {
-		// After a plain write without wait, failed handlers cause only a warning.
-		change.warnFailures(ctx)
 	}
 	diags.Append(saved.Set(ctx, &plan)...)
 }
@@ -298,8 +299,8 @@ func (c *entryChange) put(ctx context.Context) uint64 {
 		return 0
 	}
 
-	if written.Uncopied != "" && !known(c.plan.Wait) { // wait requires more, and has its own timeout
-		c.noteUncopied(ctx, written)
+	if written.Uncopied != "" && !c.waitsForAll {
+		c.uncopied = written.Err()
 	} else if written.Unsaved != "" {
 		c.diags.AddWarning("The entry was not saved on the disk of the agent", "The other members got the entry, but "+
 			"the agent has it only in memory: "+written.Unsaved)
@@ -313,8 +314,7 @@ func (c *entryChange) put(ctx context.Context) uint64 {
 func (m *entryModel) write(state *entryModel) api.KVWrite {
 	write := api.KVWrite{Key: m.Key.ValueString()}
 	if !m.Overwrite.ValueBool() {
-		version := uint64(state.Version.ValueInt64()) //nolint:gosec // not negative
-		write.If = &version
+		write.If = new(state.version())
 	}
 	return write
 }
@@ -325,40 +325,6 @@ func (m *entryModel) bytes() ([]byte, error) {
 		return base64.StdEncoding.DecodeString(m.ValueBase64.ValueString())
 	}
 	return []byte(m.Value.ValueString() + m.ValueWO.ValueString()), nil
-}
-
-// checkEntryStatus returns an error that lists the members that do not have this version of the
-// entry, or whose handlers have not succeeded.
-func checkEntryStatus(status api.KVStatusResponse, version uint64) error {
-	if status.Entry == nil || status.Entry.Version != version {
-		return fmt.Errorf("the entry was changed again while waiting; it no longer has version %d", version)
-	}
-	if status.OK {
-		return nil
-	}
-	if status.Rollout != nil {
-		return fmt.Errorf("rollout %s of another value is %s", status.Rollout.ID, status.Rollout.State)
-	}
-	if status.Isolated != "" {
-		return fmt.Errorf("the agent may not reach all members: %s", status.Isolated)
-	}
-
-	var lines []string
-	for _, m := range status.Members {
-		var problems []string
-		if reason := lacksEntry[m.Status]; reason != "" {
-			problems = append(problems, reason)
-		}
-		for _, h := range m.Handlers {
-			if h.State != "done" {
-				problems = append(problems, strings.TrimSpace(fmt.Sprintf("handler %s: %s %s", h.Command, h.State, h.Output)))
-			}
-		}
-		if len(problems) > 0 {
-			lines = append(lines, "\n  - "+m.Name+": "+strings.Join(problems, "; "))
-		}
-	}
-	return fmt.Errorf("%d of %d members have not applied the entry:%s", len(lines), len(status.Members), strings.Join(lines, ""))
 }
 
 // Read updates the state with the present entry, or removes the resource if the entry is gone. It
@@ -391,12 +357,9 @@ func (r *entryResource) Read(ctx context.Context, req resource.ReadRequest, resp
 		state.Protect = types.BoolValue(entry.Protected)
 	}
 
-	rollout := r.reviewRollouts(ctx, entry, state.writeOnly(), &resp.Diagnostics)
+	rollout := r.reviewRollouts(ctx, entry, &resp.Diagnostics)
 	seen := entryObservation{Protected: entry.Protected, Rollout: rollout}
 	seen.save(ctx, resp.Private, &resp.Diagnostics)
-	if !state.staysBehind(entry.Protected) {
-		r.renames.stored(state.asset()) // for the warning that a rename may delete the entry
-	}
 	// An apply that ends during a rename leaves two resources with this entry. Record that case.
 	sharing := state.object(r.agent).Read(ctx)
 	saveSharing(ctx, resp.Private, sharing, &resp.Diagnostics)
@@ -429,12 +392,19 @@ func (m *entryModel) refresh(entry api.Entry) {
 	}
 }
 
-// Delete deletes the entry, unless another resource has it, too. A protected entry stays with a
-// warning, unless delete_protected is set.
+// Delete deletes the entry, unless another resource has it, too, or overwrites it next. A protected
+// entry stays with a warning, unless delete_protected is set.
 func (r *entryResource) Delete(ctx context.Context, req resource.DeleteRequest, resp *resource.DeleteResponse) {
 	var state entryModel
 	resp.Diagnostics.Append(req.State.Get(ctx, &state)...)
-	if resp.Diagnostics.HasError() || loadSharing(ctx, req.Private, &resp.Diagnostics) != session.Alone {
+	if resp.Diagnostics.HasError() {
+		return
+	}
+	if hasSuccessor(ctx, req.Private, state.Key.ValueString(), &resp.Diagnostics) {
+		r.agent.SkipDeletion(state.write(&state), state.version())
+		return
+	}
+	if loadSharing(ctx, req.Private, &resp.Diagnostics) != session.Alone {
 		return
 	}
 

@@ -2,6 +2,7 @@ package provider
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 
 	"github.com/gossip/gossip/agent/agenttest"
@@ -102,4 +103,82 @@ func TestEntrySecret(t *testing.T) {
 	expect(toUpdate, "sesame-2", "2", "sesame-2")
 	writeEntry(t, other, "secret", "sesame-3")()
 	expect(toUpdate, "sesame-2", "2", "sesame-2")
+}
+
+// wantNoDeletion expects that an entry exists, and has existed since its first write.
+func wantNoDeletion(t *testing.T, c *client.Client, key string) {
+	t.Helper()
+	history, err := c.KVHistory(t.Context(), key)
+	if err != nil || len(history) == 0 || slices.ContainsFunc(history, func(e api.Entry) bool { return e.Deleted }) {
+		t.Errorf("the history of %s is %+v, %v", key, history, err)
+	}
+}
+
+// taint marks the resource as Terraform does after a failed creation.
+func (c *core) taint() {
+	this := c.state["this"]
+	this.tainted = true
+	c.state["this"] = this
+}
+
+// A replacement with the same key overwrites the entry. If its second half fails or never runs, the next
+// apply completes it.
+func TestEntryReplacement(t *testing.T) {
+	t.Parallel()
+	other, c := newEntryCore(t)
+	value := func(v string) string { return fmt.Sprintf(`"key": "k", "value": %q`, v) }
+	c.applies(toCreate, value("1"))
+	c.taint()
+	c.applies(toReplace, value("2"))
+
+	c.taint()
+	succeeds(t, other.KVFreeze(t.Context(), true, "a test"))
+	c.applyFails(value("3"), "could not be written")
+	succeeds(t, other.KVFreeze(t.Context(), false, ""))
+	c.applies(toReplace, value("4"))
+
+	c.taint()
+	firstHalf := c.plans(toReplace, value("4"))
+	firstHalf[0].create = false
+	if errs := c.applyPlan(firstHalf); errs != "" {
+		t.Fatal(errs)
+	}
+	c.applies(toCreate, value("4"))
+	wantNoDeletion(t, other, "k")
+
+	// The plan has not shown this value.
+	c.taint()
+	c.afterPlan = writeEntry(t, other, "k", "theirs")
+	c.applyFails(value("5"), "has changed since the plan")
+	succeeds(t, checkEntry(t, other, "k", "theirs"))
+	c.destroys()
+	succeeds(t, checkEntry(t, other, "k", ""))
+}
+
+func TestEntryKeepsItsFlags(t *testing.T) {
+	t.Parallel()
+	other, c := newEntryCore(t)
+	_, err := other.KVWrite(t.Context(), api.KVWrite{Key: "k", Value: []byte("0"), Flags: 64})
+	succeeds(t, err)
+	imported, errs := c.tryImport("k")
+	if errs != "" {
+		t.Fatal(errs)
+	}
+	c.state["this"] = imported
+	wantFlags := func(key string, want uint64) {
+		t.Helper()
+		if e, ok, err := other.KVGetStable(t.Context(), key); !ok || e.Flags != want {
+			t.Errorf("the entry is %+v, %v; want the flags %d", e, err, want)
+		}
+	}
+
+	c.applies(toUpdate, `"key": "k", "value": "1"`)
+	wantFlags("k", 64)
+	c.applies(toUpdate, `"key": "k", "value": "2", "rollout": {"names": ["kv-1"], "no_drain": true, "watch": "0s", "force": true}`)
+	wantFlags("k", 64)
+	c.taint()
+	c.applies(toReplace, `"key": "k", "value": "3"`)
+	wantFlags("k", 64)
+	c.applies(toReplace, `"key": "other", "value": "3"`)
+	wantFlags("other", 0)
 }

@@ -22,8 +22,7 @@ import (
 	"github.com/gossip/gossip/terraform-provider/internal/validate"
 )
 
-// This file decides when gossip_event fires. With wait, event.go lets a failed handler fail the
-// apply (test: endtoend_handlers_test.go).
+// This file decides when gossip_event fires. event.go decides whether the members have handled it.
 
 // eventResource is the resource gossip_event.
 type eventResource struct{ oneTimeResource }
@@ -76,14 +75,13 @@ func (r *eventResource) Schema(_ context.Context, _ resource.SchemaRequest, resp
 		PlanModifiers:       []planmodifier.Bool{boolplanmodifier.RequiresReplace()},
 	}
 	attributes["triggers"] = optionalMap("Any values. If one changes, the event is fired again.")
-	attributes["wait"] = optionalObject("Waits for receipts: which members received the event, and whether "+
-		"their handlers succeeded. If a member did not receive it, fails in the meantime, or its handler failed, "+
-		"the apply fails. An isolated agent does not fire the event. "+
-		"Members that run Serf send no receipts and are ignored. If the provider is connected to a Serf "+
-		"agent, the apply fails and no event is fired. Without `wait`, the apply waits up to 5 seconds, and only "+
-		"warns of failed handlers and of members that it has not reached.", map[string]schema.Attribute{
-		"timeout": optionalDuration("Maximum time to wait for receipts. Defaults to `30s`; at most `10m`.",
-			time.Millisecond),
+	attributes["wait"] = optionalObject("Changes the wait for receipts: which members received the event, and whether "+
+		"their handlers succeeded. Without `wait` and `gate`, the apply waits up to 5 minutes. It fails if a live member "+
+		"does not handle the event, or if no member has a handler. With `wait`, it also fails if a member fails or "+
+		"restarts in the meantime, and neither an isolated agent nor a Serf agent fires the event. "+
+		"Members that run Serf send no receipts and are ignored.", map[string]schema.Attribute{
+		"timeout": optionalDuration("Maximum time to wait for receipts. Defaults to `30s`; at most `10m`. With `0s`, "+
+			"any agent fires the event, and the apply neither waits nor requires a handler.", 0),
 		"accept_failures": optionalCount("Number of members that may miss the event or fail to handle it. "+
 			"A warning names them. Defaults to `0`.", 0),
 	})
@@ -106,9 +104,9 @@ func (r *eventResource) Schema(_ context.Context, _ resource.SchemaRequest, resp
 		"machine that runs Terraform).")
 	attributes["fired_by"] = computedString("Node name of the agent that fired the event.")
 	attributes["lamport_time"] = computedInt64("Lamport time of the event, as shown in the logs of the " +
-		"agents. Null without `wait`.")
+		"agents. Null without `receipts`.")
 	attributes["receipts"] = computedMap(types.StringType, "Result on each member, by node name, such as "+
-		"`ok`, `no-handler`, `gone` or `unknown`. Empty unless `wait` or `gate` waits for handlers.")
+		"`ok`, `no-handler`, `gone` or `unknown`. Empty if the apply has got no receipts.")
 	attributes["approved"] = computedStrings("Names of the members that passed `gate`, " +
 		"sorted. Empty without `gate`.")
 	attributes["baseline"] = computedString("The checks of the approved members before the event, for `gate.earlier` of " +
@@ -161,9 +159,9 @@ func (m *eventModel) arguments() eventArguments {
 	return arguments
 }
 
-// Create fires the event, and waits for the receipts and the gate, if the resource has these
-// arguments. If it fails when members may have got the event, it still saves the state. The
-// resource is then tainted, and the next apply fires the event again.
+// Create fires the event, and waits for the receipts and the gate. If it fails when members may have
+// got the event, it still saves the state. The resource is then tainted, and the next apply fires the
+// event again.
 func (r *eventResource) Create(ctx context.Context, req resource.CreateRequest, resp *resource.CreateResponse) {
 	var plan, config eventModel
 	resp.Diagnostics.Append(req.Plan.Get(ctx, &plan)...)
@@ -181,12 +179,11 @@ func (r *eventResource) Create(ctx context.Context, req resource.CreateRequest, 
 		wait = &receiptsModel{}
 		resp.Diagnostics.Append(plan.Wait.As(ctx, wait, objectOptions)...)
 	}
-	secret := !config.PayloadWO.IsNull()
 	var gate *gateModel // nil without the argument; only gate.wait needs a gate that is not nil
 	if known(plan.Gate) {
 		gate = &gateModel{}
 		resp.Diagnostics.Append(plan.Gate.As(ctx, gate, objectOptions)...)
-		gate.secret = secret
+		gate.secret = !config.PayloadWO.IsNull()
 	}
 	if resp.Diagnostics.HasError() {
 		return
@@ -212,21 +209,21 @@ func (r *eventResource) Create(ctx context.Context, req resource.CreateRequest, 
 	}
 
 	// Fire the event, and warn of members that have missed it, or that the gate does not check.
-	toFire := firing{EventReceiptsRequest: event, secret: secret, diags: &resp.Diagnostics}
+	toFire := firing{EventReceiptsRequest: event, diags: &resp.Diagnostics}
 	node, receipts, handlers, fireErr := gate.fire(ctx, r.shared, timeout, toFire, wait)
 	fired := fireErr == nil || len(receipts.Receipts) > 0
 	if fired {
 		receipts.Down = gate.addLeft(ctx, r.shared, receipts.Down, &resp.Diagnostics)
 		gate.warnUnselected(ctx, r.shared, receipts, &resp.Diagnostics)
 	}
-	addFireWarnings(&resp.Diagnostics, event.Name, receipts)
+	warnDown(&resp.Diagnostics, event.Name, receipts)
 	if fireErr != nil {
 		addFireError(&resp.Diagnostics, event.Name, "The next apply fires the event again.", fireErr)
 		if node == "" || !mayHaveActed(fireErr) {
 			return // no member has got the event, so there is nothing to save
 		}
 	} else {
-		warnUnhandled(&resp.Diagnostics, event.Name, receipts, adviceWhy)
+		warnUnhandled(&resp.Diagnostics, event.Name, receipts)
 	}
 
 	plan.recordFiring(ctx, node, receipts, &resp.Diagnostics)
@@ -261,7 +258,7 @@ func (m *eventModel) recordFiring(
 	m.FiredAt = types.StringValue(time.Now().UTC().Format(time.RFC3339))
 	m.FiredBy = types.StringValue(node)
 	m.LamportTime = types.Int64Null()
-	if known(m.Wait) {
+	if len(receipts.Receipts) > 0 {
 		m.LamportTime = types.Int64Value(int64(receipts.LTime)) //nolint:gosec // a logical clock stays far below 2^63
 	}
 
@@ -292,8 +289,7 @@ func (r *eventResource) Delete(ctx context.Context, req resource.DeleteRequest, 
 			Name:    last.Name.ValueString(),
 			Payload: []byte(last.Payload.ValueString()),
 		},
-		secret: !state.PayloadWOVersion.IsNull(),
-		diags:  &resp.Diagnostics,
+		diags: &resp.Diagnostics,
 	}
 	if _, err := r.fireAndWarn(ctx, objectDuration(state.Timeouts, "delete", defaultEventTimeout), event); err != nil {
 		resp.Diagnostics.AddError(fmt.Sprintf("The event %q of on_destroy could not be fired", last.Name.ValueString()), explain(err)+

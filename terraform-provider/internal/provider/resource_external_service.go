@@ -25,7 +25,6 @@ import (
 	"github.com/hashicorp/terraform-plugin-framework/types"
 
 	"github.com/gossip/gossip/agent/api"
-	"github.com/gossip/gossip/agent/service"
 	"github.com/gossip/gossip/terraform-provider/internal/membership"
 	"github.com/gossip/gossip/terraform-provider/internal/session"
 )
@@ -70,9 +69,10 @@ func (r *externalServiceResource) Schema(_ context.Context, _ resource.SchemaReq
 
 	resp.Schema = schema.Schema{
 		MarkdownDescription: "Registers a service that runs on no member, such as a managed database. DNS, load " +
-			"balancers and `gossip_service` list it like other instances. No agent checks it. It replaces an " +
-			"external service with the same node and ID, with a warning. Destroying the resource deregisters it. " +
-			"If the service changes after the plan, an update or a destroy fails.",
+			"balancers and `gossip_service` list it like other instances. No agent checks it. Creating the resource " +
+			"fails if a service with the same node and ID has other arguments; import that service instead. Destroying " +
+			"the resource deregisters the service. If the service changes after the plan, an update or a destroy fails. " +
+			"An update keeps the fields that have no argument, such as tagged addresses.",
 		Attributes: replaceOnChange(map[string]schema.Attribute{
 			"node":        required("Name for the host of the service. Must not be the name of a member."),
 			"name":        required("Name of the service, such as `db`."),
@@ -168,8 +168,8 @@ func (r *externalServiceResource) Update(ctx context.Context, req resource.Updat
 	saveSharing(ctx, resp.Private, session.Alone, &resp.Diagnostics)
 }
 
-// register creates or updates the service, and saves the state. If the cluster has a definition
-// that the plan did not show, an update fails, and a creation replaces it with a warning.
+// register creates or updates the service, and saves the state. It fails if the cluster has a
+// definition that the plan did not show.
 func (r *externalServiceResource) register(
 	ctx context.Context, operationName string, planned tfsdk.Plan, saved *tfsdk.State, diags *diag.Diagnostics,
 ) {
@@ -206,34 +206,31 @@ func (r *externalServiceResource) register(
 
 	// The cluster may have the planned definition already. In an update, it may also have the one
 	// in the state. checkCluster reports any other definition, just before the registration.
-	var warnings diag.Diagnostics
-	expected := plan.expectation(&warnings)
-	expected.create = saved.Raw.IsNull()
-	if !expected.create {
-		expected.values = append(expected.values, state.definition())
-	}
+	creation := saved.Raw.IsNull()
 	checkCluster := func() error {
-		view, err := r.agent.View(ctx)
-		if err != nil {
-			return err
-		}
 		present := plan // a copy, which gets the values of the cluster
-		if found := present.refreshFromView(ctx, view, diags); !found {
-			return expected.check() // in an update, this warns that the service was deleted
+		found, err := present.load(ctx, r.agent, diags)
+		switch {
+		case err != nil:
+			return err
+		case creation && found && present.definition() != plan.definition():
+			return &session.ExternalExistsError{Node: plan.Node.ValueString(), ID: plan.id(), Definition: present.definition()}
+		case creation:
+			return nil
+		}
+
+		expected := plan.expectation(diags)
+		expected.values = append(expected.values, state.definition())
+		if !found {
+			return expected.check() // this warns that the service was deleted
 		}
 		return expected.check(present.definition())
 	}
 
-	request := api.ExternalRegisterRequest{Node: plan.Node.ValueString(), Definition: definition}
+	request := api.ExternalRegisterRequest{Node: plan.Node.ValueString(), Definition: definition, KeepDetails: true}
 	if err := r.agent.RegisterExternal(ctx, plan.id(), request, checkCluster); err != nil {
 		addError(diags, "The external service could not be registered", err)
 		return
-	}
-
-	// The warnings say that the service existed already. Drop them if the resource was only
-	// renamed, so that its predecessor releases the service in this run.
-	if len(warnings) > 0 && !plan.object(r.agent).HandedOver(ctx) {
-		diags.Append(warnings...)
 	}
 	plan.Endpoint = plan.endpoint()
 	diags.Append(saved.Set(ctx, &plan)...)
@@ -251,11 +248,11 @@ func (r *externalServiceResource) Read(ctx context.Context, req resource.ReadReq
 
 	doneReading := state.object(r.agent).Reading()
 	defer doneReading()
-	view, err := r.agent.View(ctx)
+	found, err := state.load(ctx, r.agent, &resp.Diagnostics)
 	if readFailed(&resp.Diagnostics, "The external service could not be read", err, importing) {
 		return
 	}
-	if found := state.refreshFromView(ctx, view, &resp.Diagnostics); found {
+	if found {
 		// An apply that ends during a rename leaves two resources with this service. Record that
 		// case.
 		sharing := state.object(r.agent).Read(ctx)
@@ -267,25 +264,23 @@ func (r *externalServiceResource) Read(ctx context.Context, req resource.ReadReq
 	// The service may only seem to be gone: an isolated agent may not have received it, and the
 	// scope of the token may hide it. An import has no name yet, so it requires the right to read
 	// all services.
-	guardErr := membership.Guard{RefuseIsolated: true}.Check(view)
-	scopeErr := r.agent.Require(ctx, view, cmp.Or(state.Name.ValueString(), "*"))
-	if readFailed(&resp.Diagnostics, "The external service could not be read", cmp.Or(guardErr, scopeErr), importing) {
+	err = checkGuard(ctx, r.agent, membership.Guard{RefuseIsolated: true})
+	if err == nil {
+		err = r.agent.RequireServices(ctx, cmp.Or(state.Name.ValueString(), "*"))
+	}
+	if readFailed(&resp.Diagnostics, "The external service could not be read", err, importing) {
 		return
 	}
 	resp.State.RemoveResource(ctx)
 }
 
-// refreshFromView reports whether the view has the service, and if so, updates the model with it.
-func (m *externalServiceModel) refreshFromView(ctx context.Context, view membership.View, diags *diag.Diagnostics) bool {
-	for _, node := range view.External {
-		at := slices.IndexFunc(node.Services, func(i service.Instance) bool { return i.ID == m.id() })
-		if strings.EqualFold(node.Name, m.Node.ValueString()) && at >= 0 {
-			node.Instance = &node.Services[at]
-			m.refresh(ctx, node, diags)
-			return true
-		}
+// load reports whether the agent lists the service, and if so, updates the model with it.
+func (m *externalServiceModel) load(ctx context.Context, agent *session.Agent, diags *diag.Diagnostics) (bool, error) {
+	node, found, err := agent.ExternalInstance(ctx, m.Node.ValueString(), m.id(), m.Name.ValueString())
+	if found {
+		m.refresh(ctx, node, diags)
 	}
-	return false
+	return found, err
 }
 
 // definition describes all that the resource registers. Tags and metadata can be long or sensitive,
@@ -359,13 +354,9 @@ func (r *externalServiceResource) Delete(ctx context.Context, req resource.Delet
 		if err := r.admitDestroy(ctx); err != nil {
 			return err
 		}
-		view, err := r.agent.View(ctx)
-		if err != nil {
-			return err
-		}
 		// From here on, state has the values of the cluster.
-		if found := state.refreshFromView(ctx, view, &resp.Diagnostics); !found {
-			return nil
+		if found, err := state.load(ctx, r.agent, &resp.Diagnostics); !found {
+			return err
 		}
 		return expected.check(state.definition())
 	})

@@ -1,10 +1,16 @@
 package provider
 
 import (
+	"encoding/json"
 	"fmt"
+	"net/http"
+	"strings"
 	"testing"
+	"time"
 
+	"github.com/gossip/gossip/agent"
 	"github.com/gossip/gossip/agent/agenttest"
+	"github.com/gossip/gossip/agent/agenttest/loopback"
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/service"
 )
@@ -54,4 +60,76 @@ func TestExternalService(t *testing.T) {
 	wantInstance("db.invalid 0 100 [] map[]")
 	c.destroys()
 	wantInstance("")
+}
+
+// A new resource does not replace the service of another configuration.
+func TestExternalServiceExists(t *testing.T) {
+	t.Parallel()
+	a := agenttest.Start(t, "external-1", nil)
+	first, second := newCore(t, "gossip_external_service", a.RPCAddr()), newCore(t, "gossip_external_service", a.RPCAddr())
+	db := func(port int) string {
+		return fmt.Sprintf(`"node": "rds", "name": "db", "address": "db.invalid", "port": %d`, port)
+	}
+	wantPort := func(port int) {
+		t.Helper()
+		first.configure().reads("gossip_service", `"name": "db"`, attributes{"endpoints.0": fmt.Sprint("db.invalid:", port)})
+	}
+	first.applies(toCreate, db(1))
+
+	second.applyFails(db(2), "terraform import gossip_external_service.NAME 'rds/db'")
+	second.applyFails(`"node": "RDS", "name": "cache", "instance_id": "db", "address": "db.invalid", "port": 1`, "already exists")
+	wantPort(1)
+	second.applies(toCreate, db(1))
+
+	first.taint()
+	first.applies(toReplace, db(3))
+	wantPort(3)
+
+	// If the new resource of a rename runs first and alone, the old one must keep the service.
+	create := step{name: "new", block: first.fromJSON("{" + db(4) + "}")["this"], create: true}
+	var errs strings.Builder
+	s := first.configure()
+	first.schedule(s, []step{create}, &errs)
+	first.schedule(s, []step{{name: "this", destroy: true, old: first.state["this"]}}, &errs)
+	wantError(t, errs.String(), "apply again to complete the rename")
+	wantPort(3)
+
+	first.overlap, first.handover = true, time.Minute
+	if errs := first.apply(map[string]block{"new": create.block}); errs != "" {
+		t.Fatal(errs)
+	}
+	wantPort(4)
+}
+
+// Only Consul's API shows the fields that the resource lacks.
+func TestExternalServiceKeepsOtherFields(t *testing.T) {
+	t.Parallel()
+	address := loopback.Addr(t)
+	a := agenttest.Start(t, "external-1", func(cfg *agent.Config) { cfg.HTTPAddr = address })
+	_, err := agenttest.Dial(t, a).ExternalRegister(t.Context(), api.ExternalRegisterRequest{Node: "rds", Definition: []byte(`{
+		"name": "db", "address": "db.invalid", "port": 1, "enable_tag_override": true, "weights": {"passing": 5, "warning": 2},
+		"tagged_addresses": {"wan": {"address": "wan.invalid", "port": 9}}}`)})
+	succeeds(t, err)
+
+	c := newCore(t, "gossip_external_service", a.RPCAddr())
+	imported, errs := c.tryImport("rds/db")
+	if errs != "" {
+		t.Fatal(errs)
+	}
+	c.state["this"] = imported
+	c.applies(toUpdate, `"node": "rds", "name": "db", "address": "db.invalid", "port": 2, "weight": 7`)
+
+	resp, err := http.Get("http://" + address + "/v1/catalog/service/db")
+	succeeds(t, err)
+	defer resp.Body.Close()
+	var got []struct {
+		ServicePort              int
+		ServiceEnableTagOverride bool
+		ServiceWeights           struct{ Passing, Warning int }
+		ServiceTaggedAddresses   map[string]struct{ Address string }
+	}
+	succeeds(t, json.NewDecoder(resp.Body).Decode(&got))
+	if want := "[{2 true {7 2} map[wan:{wan.invalid}]}]"; fmt.Sprint(got) != want {
+		t.Errorf("got %v, want %s", got, want)
+	}
 }

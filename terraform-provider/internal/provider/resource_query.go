@@ -85,7 +85,7 @@ func (r *queryResource) Create(ctx context.Context, req resource.CreateRequest, 
 
 	result, err := r.sendQuery(ctx, query, nil)
 	if err == nil {
-		err = plan.checkResponses(result.queried, result.responses)
+		err = plan.checkResponses(result)
 	}
 	if err != nil {
 		addError(&resp.Diagnostics, fmt.Sprintf("The query %q failed", query.Name), err)
@@ -96,7 +96,7 @@ func (r *queryResource) Create(ctx context.Context, req resource.CreateRequest, 
 		result.warnMissing(query.Name, &resp.Diagnostics)
 	}
 
-	plan.setResults(ctx, result.responses, &resp.Diagnostics)
+	plan.setResults(ctx, result.Responses, &resp.Diagnostics)
 	resp.Diagnostics.Append(resp.State.Set(ctx, &plan)...)
 }
 

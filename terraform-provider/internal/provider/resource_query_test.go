@@ -55,7 +55,9 @@ func TestQueryWithoutResponsesIsSaved(t *testing.T) {
 // Another value sends the query again, and so does one that is known only after the apply.
 func TestQueryIsSentAgain(t *testing.T) {
 	t.Parallel()
-	c := newCore(t, "gossip_query", newFakeAgent(t, "n1", "").Addr())
+	agent := newFakeAgent(t, "n1", "")
+	answering(agent, map[string]string{"n1": "ok"})
+	c := newCore(t, "gossip_query", agent.Addr())
 	c.applies(toCreate, `"name": "q"`)
 	c.plans(toReplace, `"name": "q", "relay_factor": 1`)
 

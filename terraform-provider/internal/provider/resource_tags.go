@@ -245,7 +245,7 @@ func (r *tagsResource) Read(ctx context.Context, req resource.ReadRequest, resp 
 	// The scope of a token hides the tags of other services. Fail, so that they do not seem
 	// deleted.
 	if names := service.OfTags(o.Set); err == nil && len(names) > 0 {
-		_, err = r.agent.ViewOf(ctx, names...)
+		err = r.agent.RequireServices(ctx, names...)
 	}
 	const importing = false // ImportState reads the tags itself
 	if readFailed(&resp.Diagnostics, "The tags could not be read", err, importing) {

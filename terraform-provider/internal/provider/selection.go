@@ -138,23 +138,45 @@ func aliveMembers(view membership.View) []membership.Member {
 	return alive.Select(view.Members)
 }
 
-// checkGuard reads the member list of the agent, and returns an error if guard rejects it.
+// checkGuard returns an error if guard rejects the member list of the agent.
 func checkGuard(ctx context.Context, agent *session.Agent, guard membership.Guard) error {
-	_, _, err := selectMembers(ctx, agent, nil, guard, membership.Filter{})
+	if err := awaitMembers(ctx, agent, guard); err != nil {
+		return err
+	}
+	view, err := agent.Overview(ctx)
+	if err == nil && view.Partial && guard.Check(view) != nil {
+		view, err = agent.AddMembers(ctx, view)
+	}
+	if err != nil {
+		return err
+	}
+	return guard.Check(view)
+}
+
+// awaitMembers waits for an agent that still boots, if ctx allows that. Without refuse_isolated, the
+// list of such an agent is accepted.
+func awaitMembers(ctx context.Context, agent *session.Agent, guard membership.Guard) error {
+	if !guard.RefuseIsolated || !session.MayWait(ctx) {
+		return nil
+	}
+	_, err := agent.AwaitSynced(ctx, session.NeedEntries)
 	return err
 }
 
-// selectMembers returns the view of the agent, and the members that match the filter. Unless wait
-// is nil, it waits for that condition. It fails if guard rejects the view, or if the token may not
-// read a service of the filter.
+// selectMembers returns the view of the agent with all members, and those that match the filter.
+// Unless wait is nil, it waits for that condition. It fails if guard rejects the view, or if the token
+// may not read a service of the filter.
 func selectMembers(
 	ctx context.Context, agent *session.Agent, wait *membership.Wait, guard membership.Guard, filter membership.Filter,
 ) (membership.View, []membership.Member, error) {
-	return selectFrom(ctx, agent, agent.View, wait, guard, filter)
+	readAll := func(ctx context.Context, filter membership.Filter) (membership.View, error) {
+		return agent.ViewOf(ctx, filter.Services()...)
+	}
+	return selectFrom(ctx, agent, readAll, wait, guard, filter)
 }
 
-// viewReader reads a view from the agent.
-type viewReader func(context.Context) (membership.View, error)
+// viewReader reads a view with the nodes of a filter. It fails if the token may not read their services.
+type viewReader func(context.Context, membership.Filter) (membership.View, error)
 
 // selectFrom reads a view with from, and returns it with the members that match the filter. It
 // fails if guard rejects the view, or if the token may not read the services of the filter. Unless
@@ -164,14 +186,23 @@ func selectFrom(
 	ctx context.Context, agent *session.Agent, from viewReader,
 	wait *membership.Wait, guard membership.Guard, filter membership.Filter,
 ) (membership.View, []membership.Member, error) {
+	enough := int64(1)
+	if wait != nil {
+		enough = max(wait.Min, 1)
+	}
+
 	var last membership.View
 	read := func(ctx context.Context) (membership.View, error) {
-		view, err := from(ctx)
-		if err != nil {
-			return view, err
+		view, err := from(ctx, filter)
+
+		// All members are needed only to count them for the guard, and to explain a failure.
+		if err == nil && view.Partial && (guard.Check(view) != nil || int64(len(filter.SelectIn(view))) < enough) {
+			view, err = agent.AddMembers(ctx, view)
 		}
-		last = view
-		return view, agent.Require(ctx, view, filter.Services()...)
+		if err == nil {
+			last = view
+		}
+		return view, err
 	}
 
 	if wait != nil {
@@ -179,11 +210,8 @@ func selectFrom(
 		return last, selected, err
 	}
 
-	// Without refuse_isolated, the list of an agent that still boots is accepted.
-	if guard.RefuseIsolated && session.MayWait(ctx) {
-		if _, err := agent.AwaitSynced(ctx, session.NeedEntries); err != nil {
-			return last, nil, err
-		}
+	if err := awaitMembers(ctx, agent, guard); err != nil {
+		return last, nil, err
 	}
 	view, err := read(ctx)
 	if err != nil {

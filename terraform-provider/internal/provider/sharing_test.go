@@ -80,22 +80,23 @@ func TestRenameWithLateDeletion(t *testing.T) {
 	c, other := newCore(t, "gossip_entry", a.RPCAddr()), agenttest.Dial(t, a)
 	b := block{arguments: map[string]tftypes.Value{"key": text("k"), "value": text("v")}}
 	c.succeeds(b)
-	create, destroy := step{name: "new", block: b, create: true}, step{name: "this", destroy: true, old: c.state["this"]}
-	run := func(steps ...step) string {
+	renamed := block{arguments: map[string]tftypes.Value{"key": text("k"), "value": text("w")}}
+	create, destroy := step{name: "new", block: renamed, create: true}, step{name: "this", destroy: true, old: c.state["this"]}
+	run := func(value string, steps ...step) string {
 		var errs strings.Builder
 		s := c.configure()
 		for _, next := range steps {
 			c.act(s, next, new(sync.Mutex), &errs, func() {})
 		}
-		if err := checkEntry(t, other, "k", "v"); err != nil || len(c.state) != 1 {
+		if err := checkEntry(t, other, "k", value); err != nil || len(c.state) != 1 {
 			t.Fatal(err, c.state, &errs)
 		}
 		return errs.String()
 	}
-	if errs := run(create, destroy); strings.Count(errs, "apply again") != 2 {
+	if errs := run("v", create, destroy); strings.Count(errs, "apply again") != 2 {
 		t.Errorf("both errors should name the remedy: %s", errs)
 	}
-	if errs := run(destroy, create); errs != "" {
+	if errs := run("w", destroy, create); errs != "" {
 		t.Error(errs)
 	}
 }

@@ -73,9 +73,19 @@ func (a *Agent) WriteEntry(ctx context.Context, write api.KVWrite) (resp api.KVW
 func (a *Agent) takeEntry(ctx context.Context, write api.KVWrite, change func(api.KVWrite) (keep bool)) error {
 	o := a.EntryObject(write.Key)
 
-	occupied, err := a.checkOccupied(ctx, &write)
+	present, exists, err := a.Entry(ctx, write.Key)
 	if err != nil {
 		return err
+	}
+	write.Flags = present.Flags // the resource has no argument for them
+
+	// A new resource adopts an entry that has its value. An earlier resource leaves such an entry behind
+	// if it is protected, or if the apply ends in the middle of a replacement. But the write must not
+	// end the rollout of another client.
+	occupied := exists && write.If != nil && *write.If == 0
+	if occupied && bytes.Equal(present.Value, write.Value) && (present.Protected || present.Rollout == "") {
+		write.If = &present.Version
+		occupied = false
 	}
 	if occupied {
 		// This may be a rename, so wait briefly for Terraform to begin destroying the old resource.
@@ -102,27 +112,6 @@ func (a *Agent) takeEntry(ctx context.Context, write api.KVWrite, change func(ap
 	return nil
 }
 
-// checkOccupied reports whether the entry exists, although the write requires that it does not.
-//
-// Destroying a resource leaves a protected entry behind. If such an entry has the value of the
-// write, it does not count: checkOccupied changes write.If, so that the new resource adopts it.
-func (a *Agent) checkOccupied(ctx context.Context, write *api.KVWrite) (bool, error) {
-	mustBeNew := write.If != nil && *write.If == 0
-	if !mustBeNew {
-		return false, nil
-	}
-
-	entry, exists, err := a.Entry(ctx, write.Key)
-	if err != nil || !exists {
-		return false, err
-	}
-	if entry.Protected && bytes.Equal(entry.Value, write.Value) {
-		write.If = &entry.Version
-		return false, nil
-	}
-	return true, nil
-}
-
 // DeleteEntry deletes an entry, unless another resource of this run writes it. The condition is that
 // of WriteEntry. Deleting an entry that does not exist is not an error. A protected entry stays, and the
 // error is [api.ErrProtected], unless evenProtected is true.
@@ -132,9 +121,8 @@ func (a *Agent) DeleteEntry(ctx context.Context, write api.KVWrite, evenProtecte
 
 	o := a.EntryObject(write.Key)
 	err = o.Release(ctx, func() (err error) {
-		if o.refused { // the entry would be missing until the next apply
-			return fmt.Errorf("the entry %q stays, because another resource of this apply could not create it while "+
-				"it existed; apply again to complete the rename", write.Key)
+		if o.refused {
+			return unfinishedRename(fmt.Sprintf("the entry %q", write.Key))
 		}
 
 		resp, err = a.changeEntry(ctx, write)
@@ -155,13 +143,25 @@ func (a *Agent) DeleteEntry(ctx context.Context, write api.KVWrite, evenProtecte
 	return resp, err
 }
 
-// UndoCreation deletes an entry that WriteEntry has just created. It waits for no other member.
-func (a *Agent) UndoCreation(ctx context.Context, created api.Entry) error {
-	deletion := api.KVWrite{Key: created.Key, Delete: true, If: &created.Version}
-	return a.write(ctx, fmt.Sprintf("delete the entry %q", created.Key), func(ctx context.Context, c *client.Client) error {
-		_, err := c.KVChange(ctx, api.KVWriteRequest{Writes: []api.KVWrite{deletion}, NoWait: true})
-		return err
-	})
+// SkipDeletion is LeaveEntry for a replacement whose new resource overwrites the entry. version is that
+// of the old resource.
+func (a *Agent) SkipDeletion(write api.KVWrite, version uint64) {
+	o := a.EntryObject(write.Key)
+	o.mu.Lock()
+	o.replaced = &version
+	o.mu.Unlock()
+	a.LeaveEntry(write)
+}
+
+// SkippedDeletion returns the version that SkipDeletion has got in this run, if any.
+func (a *Agent) SkippedDeletion(key string) (version uint64, ok bool) {
+	o := a.EntryObject(key)
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.replaced == nil {
+		return 0, false
+	}
+	return *o.replaced, true
 }
 
 // LeaveEntry lets another resource of this run take an entry, with the condition of write.

@@ -97,6 +97,7 @@ func (e *Error) Hint() string {
 		risks   *KeyRisksError
 		cluster *WrongClusterError
 		entry   *EntryConflictError
+		exists  *ExternalExistsError
 		tags    *tagowner.ConflictError
 		waiting notSyncedError
 		early   earlyRefusalError
@@ -120,6 +121,10 @@ func (e *Error) Hint() string {
 		// The entry existed before the resource was created.
 		return "To manage this entry, import it: `terraform import gossip_entry.NAME '" + entry.Key +
 			"'`. To replace it, set `overwrite = true`. If you have renamed the resource without a `moved` block, apply again."
+	case errors.As(e.Err, &exists):
+		return "To manage this service, import it: `terraform import gossip_external_service.NAME '" + exists.Node + "/" +
+			exists.ID + "'`. To add a second instance, choose another `node` or `instance_id`. If you have renamed the " +
+			"resource, add a `moved` block."
 	case errors.As(e.Err, &entry), errors.As(e.Err, &tags):
 		// The entry or the tags have changed since the plan.
 		return "Plan again and check the difference. To ignore such changes, set `overwrite = true`."

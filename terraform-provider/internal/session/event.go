@@ -36,17 +36,24 @@ var ErrNoReceipts = errors.New("the agent closed the connection before it report
 var ErrUnconfirmed = errors.New("the event was fired without receipts")
 
 // FireAnyway is like Fire, but also fires the event if the agent cannot collect receipts. With a
-// Serf agent, the response has only Down. If the agent is isolated or has not reached its cluster,
-// the error is [ErrUnconfirmed]. It can also be [ErrNoReceipts].
+// Serf agent, or without event.Wait, the response has only Down. If the agent is isolated or has not
+// reached its cluster, the error is [ErrUnconfirmed]. It can also be [ErrNoReceipts].
 func (a *Agent) FireAnyway(
 	ctx context.Context, event api.EventReceiptsRequest,
 ) (node string, receipts api.EventReceiptsResponse, err error) {
-	var refusal *client.RemoteError
+	unconfirmed := false
 	node, err = a.fire(ctx, event.Wait, func(ctx context.Context, c *client.Client, stats api.Stats) (err error) {
-		if stats["gossip"] == nil { // Serf agents lack this section
+		isSerf := stats["gossip"] == nil
+		if isSerf || event.Wait == 0 {
 			if receipts.Down, err = failedMembers(ctx, c); err != nil {
 				return notSentError{err}
 			}
+			return c.UserEvent(ctx, event.Name, event.Payload, event.Coalesce)
+		}
+
+		// An agent that is not synced would hold the event back for the whole wait. A later block of
+		// the plan may be what it waits for.
+		if unconfirmed = checkSynced(stats) != nil; unconfirmed {
 			return c.UserEvent(ctx, event.Name, event.Payload, event.Coalesce)
 		}
 
@@ -54,13 +61,13 @@ func (a *Agent) FireAnyway(
 		if errors.Is(err, client.ErrClosed) && ctx.Err() == nil {
 			return ErrNoReceipts
 		}
-		if !errors.As(err, &refusal) {
+		if _, unconfirmed = errors.AsType[*client.RemoteError](err); !unconfirmed {
 			return err
 		}
 		// The agent refuses only before it sends the event, so it is not fired twice.
 		return c.UserEvent(ctx, event.Name, event.Payload, event.Coalesce)
 	})
-	if err == nil && refusal != nil {
+	if err == nil && unconfirmed {
 		err = ErrUnconfirmed
 	}
 	return node, receipts, err
@@ -95,13 +102,19 @@ func (a *Agent) fire(
 	return node, err
 }
 
-// Query sends a query and returns the first response of each node. It ends at the timeout of the
-// query, or as soon as all expected nodes have responded. Filters of tags must match the whole
-// value. onResponse may be nil.
+// Answers are the results of a query.
+type Answers struct {
+	Responses map[string][]byte // the first response of each node
+	Failed    []string          // the nodes whose handlers have failed, if the query asks for reasons
+}
+
+// Query sends a query. It ends at the timeout of the query, or as soon as all expected nodes have
+// responded. Filters of tags must match the whole value. onResponse may be nil.
 func (a *Agent) Query(
 	ctx context.Context, q api.QueryRequest, expected []string, onResponse func(node string, payload []byte),
-) (map[string][]byte, error) {
+) (Answers, error) {
 	responses := map[string][]byte{}
+	var failed []string
 	err := a.write(ctx, fmt.Sprintf("send the query %q", q.Name), func(ctx context.Context, c *client.Client) error {
 		// Agents accept a match anywhere in the value, so anchor the expressions.
 		sent := q
@@ -114,7 +127,7 @@ func (a *Agent) Query(
 		if err != nil {
 			return err
 		}
-		defer func() { _ = stream.Close() }()
+		defer func() { _ = c.Close() }() // the protocol has no other way to end a query early
 
 		missing := make(map[string]bool, len(expected))
 		for _, node := range expected {
@@ -129,6 +142,10 @@ func (a *Agent) Query(
 				switch record.Type {
 				case api.QueryRecordDone:
 					return nil
+				case api.QueryRecordSilent:
+					if record.Outcome == api.QueryFailed {
+						failed = append(failed, record.From)
+					}
 				case api.QueryRecordResponse:
 					if _, duplicate := responses[record.From]; duplicate {
 						continue
@@ -148,5 +165,5 @@ func (a *Agent) Query(
 			}
 		}
 	})
-	return responses, err
+	return Answers{Responses: responses, Failed: failed}, err
 }

@@ -2,6 +2,7 @@ package session
 
 import (
 	"context"
+	"fmt"
 	"sync"
 	"time"
 
@@ -26,8 +27,9 @@ type Object struct {
 	read     bool         // a resource of the state has called Read
 	taken    bool         // a resource has created or written the object, so it must stay
 	removed  bool         // a resource has removed the object
-	refused  bool         // a resource could not create the entry, because it was not released yet
+	refused  bool         // a resource could not create the object, because it was not released yet
 	deletion *api.KVWrite // of an entry, by the resource that releases it
+	replaced *uint64      // the version of an entry whose deletion a replacement has skipped
 }
 
 // signal is a flag that is set once, and that resources can wait for.
@@ -174,6 +176,13 @@ func (o *Object) Release(ctx context.Context, remove func() error) error {
 		o.removed = true
 	}
 	return err
+}
+
+// unfinishedRename is the error of a destroy that must keep its object, because the new resource of a
+// rename has failed. The object would be missing until the next apply.
+func unfinishedRename(object string) error {
+	return fmt.Errorf("%s stays, because another resource of this apply could not create it while it existed; "+
+		"apply again to complete the rename", object)
 }
 
 // HandedOver reports whether another resource of this run releases the object. It waits for that briefly.

@@ -72,6 +72,7 @@ func startRollout(ctx context.Context, c *client.Client, write api.KVWrite, opti
 	return c.RolloutStart(ctx, api.RolloutStartRequest{
 		Key:     write.Key,
 		Value:   write.Value,
+		Flags:   write.Flags,
 		Options: options,
 		If:      write.If,
 	})

@@ -2,8 +2,9 @@
 // made, and uses the first address that responds for the whole run. It retries reads after network
 // errors. It never repeats a change that may have reached the agent, unless repeating is harmless.
 //
-// Each request uses its own connection: agents process the requests of one connection in order, so
-// a join that waits for an unreachable peer would delay all others.
+// A connection serves one request at a time: agents process the requests of one connection in order,
+// so a join that waits for an unreachable peer would delay all others. Later requests reuse it, and
+// over SSH all connections share one login.
 package session
 
 import (
@@ -53,6 +54,7 @@ type Agent struct {
 
 	mu      sync.Mutex
 	current string // the address in use; "" before the first connection
+	idle    pool   // connections to current
 
 	objects  map[string]*Object // by name; guarded by mu
 	tags     *tagRun
@@ -66,7 +68,7 @@ func New(cfg Config) *Agent { return &Agent{cfg: cfg, tags: newTagRun()} }
 // [ErrUnknownAddress].
 func Unknown() *Agent { return &Agent{unknown: true, tags: newTagRun()} }
 
-// View returns the member list of the agent.
+// View returns the member list of the agent, without the hosts of external services.
 func (a *Agent) View(ctx context.Context) (membership.View, error) {
 	_, view, err := a.Stats(ctx)
 	return view, err
@@ -75,18 +77,10 @@ func (a *Agent) View(ctx context.Context) (membership.View, error) {
 // ViewOf is like View, but fails if the token may not read one of the services.
 func (a *Agent) ViewOf(ctx context.Context, services ...string) (membership.View, error) {
 	view, err := a.View(ctx)
-	if err != nil {
+	if err != nil || len(services) == 0 || view.Datacenter == "" { // agents without sites have no scopes either
 		return view, err
 	}
-	return view, a.Require(ctx, view, services...)
-}
-
-// Require returns an error if a view lacks one of the services because the token may not read it.
-func (a *Agent) Require(ctx context.Context, view membership.View, services ...string) error {
-	if len(services) == 0 || view.Datacenter == "" { // agents without sites have no scopes either
-		return nil
-	}
-	return a.read(ctx, "read the services", func(ctx context.Context, c *client.Client) error {
+	return view, a.read(ctx, "read the services", func(ctx context.Context, c *client.Client) error {
 		return c.CheckServices(ctx, services...)
 	})
 }
@@ -113,16 +107,15 @@ func (a *Agent) readView(ctx context.Context, c *client.Client) (api.Stats, memb
 		return nil, membership.View{}, err
 	}
 
-	// If the agent reports external services, list their hosts together with the members.
-	list := c.View
-	if stats["gossip"][api.StatExternal] != "" {
-		list = c.Nodes
-	}
-	members, confidence, err := list(ctx)
+	members, confidence, err := c.View(ctx)
 	if err != nil {
 		return nil, membership.View{}, err
 	}
+	return stats, newView(stats, members, confidence), nil
+}
 
+// newView combines the answers of an agent.
+func newView(stats api.Stats, members []api.Member, confidence *api.Confidence) membership.View {
 	view := membership.NewView(stats["agent"]["name"], members)
 	view.Distrust = confidence.Distrust()
 	view.Lone = isLone(stats) && len(view.Members) <= 1 // the members are newer than the statistics
@@ -130,7 +123,7 @@ func (a *Agent) readView(ctx context.Context, c *client.Client) (api.Stats, memb
 	view.Scope = stats[api.StatsScope]["services"]
 	lastContact := strings.TrimSuffix(stats["view"]["last_contact"], " ago")
 	view.SinceContact, _ = time.ParseDuration(lastContact) // 0 if unknown
-	return stats, view, nil
+	return view
 }
 
 // PeerResult is the result of joining one peer.
@@ -238,7 +231,7 @@ func RetryUntilDeadline(ctx context.Context) context.Context {
 // MayWait reports whether ctx is from [RetryUntilDeadline].
 func MayWait(ctx context.Context) bool { return ctx.Value(retryKey{}) != nil }
 
-// read runs fn with a new connection, and retries it after network errors.
+// read runs fn with a connection, and retries it after network errors.
 func (a *Agent) read(ctx context.Context, op string, fn func(context.Context, *client.Client) error) error {
 	return a.run(ctx, op, fn, func(*Error) bool { return true })
 }
@@ -248,7 +241,7 @@ func (a *Agent) write(ctx context.Context, op string, fn func(context.Context, *
 	return a.run(ctx, op, fn, (*Error).NotSent)
 }
 
-// run calls fn with a new connection, and repeats it with growing pauses as Config.Retry allows. It
+// run calls fn with a connection, and repeats it with growing pauses as Config.Retry allows. It
 // stops at a permanent error, or if mayRetry rejects the error. op names the operation in the log
 // and in the returned [*Error].
 func (a *Agent) run(
@@ -354,7 +347,7 @@ func (a *Agent) once(ctx context.Context, fn func(context.Context, *client.Clien
 		}
 
 		start := time.Now()
-		c, err := client.Dial(ctx, a.clientConfig(addr))
+		c, err := a.connect(ctx, addr, chosen)
 		if err != nil {
 			if (&Error{Err: err}).Permanent() {
 				return addr, notSentError{err}
@@ -372,7 +365,7 @@ func (a *Agent) once(ctx context.Context, fn func(context.Context, *client.Clien
 			a.chooseAddr(addr)
 			err = a.markNotSynced(ctx, c, fn(ctx, c))
 		}
-		_ = c.Close()
+		a.release(c, addr, err)
 		return addr, err
 	}
 
@@ -391,6 +384,7 @@ func (a *Agent) clientConfig(addr string) client.Config {
 		Timeout:      a.cfg.Timeout,
 		Dialer:       dialer,
 		SSHBatchMode: true,
+		SSHLogins:    &sshLogins,
 	}
 }
 

@@ -13,83 +13,82 @@ import (
 	"github.com/gossip/gossip/terraform-provider/internal/membership"
 )
 
-// SiteView is View with the instances of a datacenter, which may be that of the agent. It fails if
-// the site does not export one of the services.
-func (a *Agent) SiteView(ctx context.Context, datacenter string, services ...string) (membership.View, error) {
+// SiteView is Select for a datacenter, which may be that of the agent. It fails if the site does not
+// export one of the services of the filter.
+func (a *Agent) SiteView(ctx context.Context, datacenter string, filter membership.Filter) (membership.View, error) {
 	datacenter = strings.ToLower(datacenter)
 	op := "list the services of the site " + datacenter
 
 	// The agent may have no data of the site yet, because its gateway is starting. Keep that error
 	// away from readSites, whose *Error would end a caller's wait, and return it unwrapped.
 	var noCopyErr error
-	view, err := a.readSites(ctx, op, func(ctx context.Context, c *client.Client, view *membership.View) error {
-		if datacenter == view.Datacenter {
-			return nil
+	view, err := a.readSites(ctx, op, filter, func(ctx context.Context, s *selection) (err error) {
+		if datacenter == s.view.Datacenter {
+			_, err = s.list(ctx, requestOf(filter))
+			return err
 		}
 
-		nodes, confidence, err := c.SiteNodes(ctx, datacenter)
+		// With tags in the request, the agent would also decline if the site does not export their services.
+		req := api.MembersFilteredRequest{External: true, Datacenter: datacenter, Service: filter.Instance.Name}
+		s.view.SiteProblem, err = s.list(ctx, req)
 		if declined(err) {
-			noCopyErr = fmt.Errorf("the agent %s has no copy of the site %s: %w", view.Observer, datacenter, err)
+			noCopyErr = fmt.Errorf("the agent %s has no copy of the site %s: %w", s.view.Observer, datacenter, err)
 			return nil
 		}
-		if err == nil && len(services) > 0 {
-			err = c.CheckSite(ctx, datacenter, services...)
+		if err != nil {
+			return err
 		}
-
-		*view = view.WithNodes(datacenter, nodes)
-		view.SiteProblem = confidence.Distrust()
-		return err
+		return s.client.CheckSite(ctx, datacenter, filter.Services()...)
 	})
 	return view, cmp.Or(err, noCopyErr)
 }
 
-// FailoverView is View with the failover rule applied to the service of a filter. The rule skips
+// FailoverView is Select with the failover rule applied to the service of a filter. The rule skips
 // sites that are not up. If then no instance serves, the view has a SiteProblem.
 func (a *Agent) FailoverView(ctx context.Context, filter membership.Filter) (membership.View, error) {
 	name := filter.Instance.Name
 	op := "apply the failover rule of " + name
-	return a.readSites(ctx, op, func(ctx context.Context, c *client.Client, view *membership.View) error {
+	return a.readSites(ctx, op, filter, func(ctx context.Context, s *selection) error {
 		// A site can fail or return between two requests. So ask which sites the rule skips both
 		// before and after reading the instances.
-		before, err := skippedSites(ctx, c, name)
+		before, err := skippedSites(ctx, s.client, name)
 		if err != nil {
 			return err
 		}
 
-		nodes, confidence, err := c.FailoverNodes(ctx, name)
+		req := requestOf(filter)
+		req.Failover = []string{name}
+		distrust, err := s.list(ctx, req)
 		if err != nil {
 			return err
 		}
-		*view = view.WithNodes("", nodes)
-		view.Distrust = cmp.Or(view.Distrust, confidence.Distrust())
-		if filter.Serves(*view) {
+		s.view.Distrust = cmp.Or(s.view.Distrust, distrust)
+		if filter.Serves(s.view) {
 			return nil
 		}
 
-		after, err := skippedSites(ctx, c, name)
+		after, err := skippedSites(ctx, s.client, name)
 		if skipped := cmp.Or(after, before); skipped != "" {
-			view.SiteProblem = "no instance of " + name + " gets traffic, and " + skipped
+			s.view.SiteProblem = "no instance of " + name + " gets traffic, and " + skipped
 		}
 		return err
 	})
 }
 
-// readSites reads the view, and lets change complete it if the agent knows sites.
+// readSites is readSelection for an agent that must know sites. It fails if the token may not read the
+// services of the filter.
 func (a *Agent) readSites(
-	ctx context.Context, op string, change func(context.Context, *client.Client, *membership.View) error,
-) (view membership.View, err error) {
-	err = a.read(ctx, op, func(ctx context.Context, c *client.Client) (err error) {
-		if _, view, err = a.readView(ctx, c); err != nil {
-			return err
-		}
-		if view.Datacenter == "" {
+	ctx context.Context, op string, filter membership.Filter, addNodes func(context.Context, *selection) error,
+) (membership.View, error) {
+	return a.readSelection(ctx, op, func(ctx context.Context, s *selection) error {
+		if s.serf() {
 			return finalError{fmt.Errorf("%w: it runs Serf, which has no sites", ErrUnsupported)}
 		}
-		ctx, cancel := context.WithTimeout(ctx, a.cfg.Timeout)
-		defer cancel()
-		return change(ctx, c, &view)
+		if err := s.client.CheckServices(ctx, filter.Services()...); err != nil {
+			return err
+		}
+		return addNodes(ctx, s)
 	})
-	return view, err
 }
 
 // skippedSites describes the sites that the rule of a service cannot use, or returns "".

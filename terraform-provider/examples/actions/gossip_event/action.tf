@@ -1,8 +1,7 @@
 action "gossip_event" "purge" {
   config {
-    name         = "purge"
-    payload      = "all"
-    wait_timeout = "1m"
+    name    = "purge"
+    payload = "all"
   }
 }
 

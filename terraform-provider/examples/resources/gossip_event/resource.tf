@@ -6,7 +6,6 @@ data "gossip_members" "web" {
 resource "gossip_event" "reload" {
   name     = "reload"
   triggers = { web = data.gossip_members.web.digest }
-  wait     = { timeout = "1m" }
 }
 
 # A deploy by a handler of your own. This also works with Serf agents.
