@@ -2,10 +2,7 @@
 
 package journeys
 
-import (
-	"strings"
-	"time"
-)
+import "time"
 
 const startRedis = `sudo sed -i 's/^bind .*/bind */; s/^protected-mode .*/protected-mode no/' /etc/redis/redis.conf
 sudo systemctl start redis-server
@@ -65,12 +62,8 @@ func (s *sessions) setUp() {
 	s.run(edge2, s.adapt(callAService, "orders.hcl", "orders", "feed", "9000", "9010"))
 	for _, host := range sharedBalancers {
 		s.follow(callAService, "-mode tcp", host)
-		s.follow(callAService, "tcp_retries2", host)
 		s.run(host, s.adapt(callAService, "-mode tcp", "redis", "postgres", "6379", "5432"))
 		s.run(host, s.adapt(callAService, "-mode grpc", "orders", "feed", "9000", "9002"))
-		if out := s.run(host, "sudo gossip-lbsync check"); strings.Contains(out, "tcp_retries2") {
-			s.Errorf("check recommends what is set:\n%s", out)
-		}
 	}
 	s.workers = s.haproxyWorkers()
 }
@@ -128,8 +121,16 @@ func (s *sessions) survive() {
 
 func (s *sessions) idleStream() { check(s.T, (<-s.stream).err) }
 
+// deadServer cuts the power of db. A session that sends data is closed only if another server works.
 func (s *sessions) deadServer() {
 	const limit = 2 * time.Minute
+	s.run(web4, startRedis)
+	s.run(web4, startPostgres)
+	for _, host := range sharedBalancers {
+		s.await(host, "sudo gossip-lbsync why redis "+web4, "gets traffic from")
+		s.await(host, "sudo gossip-lbsync why postgres "+web4, "gets traffic from")
+	}
+
 	cutAt := time.Now()
 	s.machine("cut", db)
 	for name, result := range s.endless {

@@ -126,11 +126,10 @@ func (j *calls) setUpServices() {
 	j.enter(callAService, "-listen :8080", sharedBalancers...)
 	for _, host := range sharedBalancers {
 		initGRPC := j.script(callAService, "-mode grpc")
-		j.prints(host, initGRPC, "net.ipv4.tcp_retries2 = 7")
+		j.run(host, initGRPC)
 		j.prints(host, initGRPC, "Nothing to change.")
 		j.run(host, "sudo gossip-lbsync init haproxy -service orders -listen :9001")
 	}
-	j.prints(edge, "sudo gossip-lbsync check", "net.ipv4.tcp_retries2 = 7")
 
 	j.follow(callAService, "dns snippet", caller)
 	j.run(caller, j.adapt(callAService, "dns snippet", "api", "orders", ":8080", ":8081")) // a second service
@@ -344,7 +343,6 @@ func (j *calls) haproxyWorkers() (list string) {
 
 // noReload adds a server for TCP. Earlier steps have added servers for HTTP and gRPC.
 func (j *calls) noReload() {
-	j.run(web4, startRedis)
 	j.await(outside, "redis-cli -h 10.0.0.100 ping", "PONG")
 	if now := j.haproxyWorkers(); now != j.workers {
 		j.Errorf("HAProxy has reloaded. Its newest processes were\n%sand are\n%s", j.workers, now)

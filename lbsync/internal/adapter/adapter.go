@@ -187,6 +187,8 @@ type Actual struct {
 	// OldPeers are the addresses to which they are connected; nil if unknown. That is costly to find,
 	// so the caller adds it while an update waits.
 	OldPeers map[netip.AddrPort]bool
+	// Closed has, by service, the fenced addresses to which no worker has a session of TCP or gRPC.
+	Closed map[string][]netip.AddrPort
 	// Version of the load balancer; empty if unknown.
 	Version string
 	// Servers are the servers of managed pools, sorted by pool and name.

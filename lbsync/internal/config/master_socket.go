@@ -9,7 +9,7 @@ func (t Target) NeedMaster() (services []string) {
 		return nil
 	}
 	for _, name := range t.Services {
-		if t.passesTCP(name) {
+		if t.PassesTCP(name) {
 			services = append(services, name)
 		}
 	}

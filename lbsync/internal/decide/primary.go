@@ -128,7 +128,7 @@ func (r Roles) handOver(successor desired.Server, want desired.Result, drainEnd 
 }
 
 func roleOf(s desired.Server) Role {
-	return Role{Name: s.Name, Member: s.Member, Addr: netip.AddrPortFrom(s.Addr, s.Port)}
+	return Role{Name: s.Name, Member: s.Member, Addr: addressOf(s.Server)}
 }
 
 // holdsOthers reports whether the server of a stopped agent still shares the traffic.
@@ -244,28 +244,4 @@ func (s *service) followPrimary(at time.Time, view View, want desired.Result) de
 		}
 	}
 	return want
-}
-
-// fencedAddresses returns the addresses of the former primaries whose sessions must be closed. It
-// leaves out a server that an operator holds, and an address that another server has taken.
-func (s *service) fencedAddresses() (list []netip.AddrPort) {
-	for _, f := range s.roles.Former {
-		if f.fenced() && !s.addressInUse(f.Addr) {
-			list = append(list, f.Addr)
-		}
-	}
-	return list
-}
-
-// addressInUse reports whether a server at addr has traffic, or drains without being fenced.
-func (s *service) addressInUse(addr netip.AddrPort) bool {
-	for name, i := range s.instances {
-		if netip.AddrPortFrom(i.Server.Addr, i.Server.Port) != addr {
-			continue
-		}
-		if i.Traffic() || (i.State.In() && !s.roles.fences(name)) {
-			return true
-		}
-	}
-	return false
 }

@@ -64,7 +64,7 @@ func TestChangeOfPrimary(t *testing.T) {
 		"one of three":               {"pcc ppp cpp", "bc", ""},
 		"after an earlier repair":    {"pc pp pp pp pp cp", "b", ""},
 		"overload":                   {"pp pt tt tp", "b", ""},
-		"a deploy":                   {"pp pu pp up up up", "b", ""},
+		"a deploy":                   {"pp pu pp up up", "b", ""},
 		"a short overlap":            {"pc pp pp pp cp", "b", "a"},
 		"a gap restarts the overlap": {"pc pp pp cc pp pp pp cp", "b", "a"},
 		"so does serving alone":      {"pc pp pp pc pp pp pp cp", "b", "a"},
@@ -86,7 +86,7 @@ func TestChangeOfPrimary(t *testing.T) {
 		"then it drains":             {"pc cp pp dp", "b", ""},
 		"then it is overloaded":      {"pc cp pp tp", "b", ""},
 		"equal after a minute":       {"pc cp pp pp pp pp cp", "b", ""},
-		"a drain is cancelled":       {"pc dp pp dp dp dp", "b", ""},
+		"a drain is cancelled":       {"pc dp pp dp dp", "b", ""},
 		"primary again, alone":       {"pc cp pc cc", "", "b"},
 		"a held server is a peer":    {"hp hc hc pc hc", "a", ""},
 		"agents restart":             {"pp ph hh hc hp", "ab", ""},
@@ -104,9 +104,9 @@ func TestChangeOfPrimary(t *testing.T) {
 					}
 					d = decide.New(cfg, map[string]decide.Initial{"web": in})
 				}
-				roles, _ := json.Marshal(d.Kept("web").Roles)
+				roles, _ := json.Marshal([]any{d.Kept("web").Roles, d.Kept("web").Retired})
 				st, _ := d.Step(start.Add(time.Duration(n)*20*time.Second), decide.View{Members: databases(states), Measured: true}, true)
-				next, _ := json.Marshal(d.Kept("web").Roles)
+				next, _ := json.Marshal([]any{d.Kept("web").Roles, d.Kept("web").Retired})
 				if changed := string(next) != string(roles); n > 0 && st[0].SaveNow != changed {
 					t.Errorf("%s, step %d: SaveNow is %t for the roles %s after %s", name, n, st[0].SaveNow, next, roles)
 				}
@@ -114,12 +114,9 @@ func TestChangeOfPrimary(t *testing.T) {
 					saved, _ = json.Marshal(d.Kept("web"))
 				}
 			}
-			var ready, fenced string
+			ready, fenced := "", fencedOf(d)
 			for _, srv := range d.Status("web").Service.Ready() {
 				ready += srv.Name
-			}
-			for _, at := range d.Status("web").Service.Fenced {
-				fenced += string(rune(at.Addr().As4()[3]))
 			}
 			if ready != c.ready || fenced != c.fenced {
 				t.Errorf("%s, crashes %t: %q serve and %q are fenced, want %q and %q", name, crashes, ready, fenced, c.ready, c.fenced)
@@ -220,11 +217,7 @@ func TestOnlyTheLastEightPrimariesAreFenced(t *testing.T) {
 		d.Step(start, view, true)
 	}
 
-	var fenced string
-	for _, at := range d.Status("web").Service.Fenced {
-		fenced += string(rune(at.Addr().As4()[3]))
-	}
-	if fenced != "bcdefghi" {
+	if fenced := fencedOf(d); fenced != "bcdefghi" {
 		t.Errorf("got %q", fenced)
 	}
 }

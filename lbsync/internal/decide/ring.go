@@ -30,7 +30,7 @@ func (s *service) beginRing(at time.Time, view View) {
 			s.instances[srv.Name] = &tracked{Instance: instance.Instance{Server: srv.Server, State: pool.Draining, Since: at}}
 		}
 	}
-	s.set = s.build("")
+	s.set = s.build(at, "")
 }
 
 // updateInterrupted marks the servers of a ring that are expected to return.

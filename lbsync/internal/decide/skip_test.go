@@ -6,6 +6,7 @@ import (
 	"math"
 	"math/rand/v2"
 	"net"
+	"net/netip"
 	"reflect"
 	"slices"
 	"testing"
@@ -132,6 +133,11 @@ func TestSkippingChangesNoDecision(t *testing.T) {
 				view.Measured, view.NoSites, view.Unnamed = r.IntN(2) == 0, r.IntN(4) == 0, r.IntN(4) == 0
 			case n == 22:
 				view.Overrides = map[string]decide.Overrides{"web": pick(r, decide.Overrides{}, onHold, drains("b"))}
+			}
+
+			view.Silent = map[netip.AddrPort]bool{}
+			for _, addr := range oracle.Status("db").Dial {
+				view.Silent[addr] = r.IntN(8) > 0
 			}
 
 			oracle.SkipNothing()

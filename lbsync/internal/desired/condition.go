@@ -25,6 +25,17 @@ func (s Server) Declines() bool {
 	return s.FailsCheck() && !i.Drain && !i.TimedOut
 }
 
+// Rejects reports whether a live agent says that the server must not be used. With keep_critical, a
+// timeout looks like any other failure, so such a server does not count.
+func (s Server) Rejects() bool { return s.Alive() && s.Declines() && !s.decision.Instance.KeepCritical }
+
+// EndsSessions reports whether the server has a drain of any kind, or an operator's maintenance. The
+// weight 0, and the maintenance of an agent that starts, only stop new connections.
+func (s Server) EndsSessions() bool {
+	i := s.decision.Instance
+	return i.Drain || i.WhyMaintenance() == service.ByOperator
+}
+
 // Interrupted reports whether the server is out of service, and expected to return. Only the weight 0
 // gives up its place on a ring.
 func (s Server) Interrupted() bool {

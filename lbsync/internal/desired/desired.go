@@ -182,6 +182,9 @@ func (r Result) Server(name string) (Server, bool) {
 	return r.Servers[i], true
 }
 
+// MemberAlive reports whether the agent lists the member as alive.
+func (r Result) MemberAlive(name string) bool { return r.Members[name] == instance.Withdrew }
+
 func byName(a, b api.Member) int { return strings.Compare(a.Name, b.Name) }
 
 // Evaluate computes the servers of a service. It makes a server of each valid instance that is not

@@ -14,7 +14,7 @@ import (
 	"github.com/gossip/gossip/lbsync/internal/haproxy/plan"
 )
 
-// This file closes the sessions of former primaries in old workers. These refuse "shutdown sessions
+// This file closes the sessions to fenced addresses in old workers. These refuse "shutdown sessions
 // server", so each session is closed by its ID, through the master.
 
 const (
@@ -46,9 +46,9 @@ func (o oldSessions) needsRecount() bool {
 	return o.count > 0
 }
 
-// fenced returns the addresses of former primaries, at which a backend must have no sessions.
+// fenced returns the addresses at which a backend must have no sessions.
 func fenced(be config.Backend, pools adapter.Pools) []netip.AddrPort {
-	if be.Mode != config.ModeTCP {
+	if be.Mode == config.ModeHTTP {
 		return nil
 	}
 	return pools.Services[be.Service].Fenced
@@ -65,7 +65,7 @@ func (a *Adapter) fencedEndpoints() (list []plan.Endpoint) {
 }
 
 // readOldSessions updates a.old: the number of sessions that each old worker in pids has with each
-// former primary. An old worker gets no new clients, so a count of 0 is kept without asking again.
+// fenced address. An old worker gets no new clients, so a count of 0 is kept without asking again.
 func (a *Adapter) readOldSessions(ctx context.Context, pids []int) {
 	var next []oldSessions
 	for _, endpoint := range a.fencedEndpoints() {
@@ -87,6 +87,41 @@ func (a *Adapter) readOldSessions(ctx context.Context, pids []int) {
 		}
 	}
 	a.old = next
+}
+
+// closedAddresses returns adapter.Actual.Closed, as of the last read.
+func (a *Adapter) closedAddresses() map[string][]netip.AddrPort {
+	if a.masterErr != nil {
+		return nil
+	}
+	closed := map[string][]netip.AddrPort{}
+	for service, set := range a.pools.Services {
+		for _, addr := range set.Fenced {
+			if !a.mayHaveSessions(service, addr) {
+				closed[service] = append(closed[service], addr)
+			}
+		}
+	}
+	return closed
+}
+
+// mayHaveSessions reports whether a worker may still have sessions to a fenced address of a service.
+func (a *Adapter) mayHaveSessions(service string, addr netip.AddrPort) bool {
+	for _, be := range a.cfg.HAProxy.Backends {
+		if be.Service != service || len(fenced(be, a.pools)) == 0 {
+			continue
+		}
+		inCurrent := slices.ContainsFunc(a.described[be.Name], func(s adapter.ActualServer) bool {
+			return netip.AddrPortFrom(s.Addr, s.Port) == addr && s.InFlight > 0
+		})
+		inOld := slices.ContainsFunc(a.old, func(o oldSessions) bool {
+			return o.Backend == be.Name && o.Addr == addr && (o.count > 0 || o.err != nil)
+		})
+		if inCurrent || inOld {
+			return true
+		}
+	}
+	return false
 }
 
 func (a *Adapter) oldIndex(s oldServer) int {
@@ -133,7 +168,7 @@ func (a *Adapter) sessionsOf(ctx context.Context, s oldServer) (ids []string, er
 func (a *Adapter) planOldSessions(p *adapter.Plan, now time.Time) {
 	endpoints := a.fencedEndpoints()
 	if a.masterErr != nil && len(endpoints) > 0 {
-		p.Remains = append(p.Remains, "old workers may have sessions of a former primary: "+a.masterErr.Error())
+		p.Remains = append(p.Remains, "old workers may have sessions that must be closed: "+a.masterErr.Error())
 		p.Again = retryInterval
 		return
 	}

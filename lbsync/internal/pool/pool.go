@@ -126,7 +126,7 @@ type Service struct {
 	Force bool `json:"force,omitempty"`
 	// DrainTimeout is the time that a request in progress gets to finish.
 	DrainTimeout time.Duration `json:"-"`
-	// Fenced are the addresses of former primaries, whose TCP sessions are closed.
+	// Fenced are the addresses whose sessions of TCP and gRPC are closed, such as former primaries.
 	Fenced []netip.AddrPort `json:"-"`
 	// HoldReason is why removals are held; empty if they are not.
 	HoldReason string `json:"hold_reason,omitempty"`
@@ -142,7 +142,7 @@ func (s Service) Equal(o Service) bool {
 }
 
 // Steady reports whether no decision waits for a report of a load balancer: each server is active,
-// no removal is held, and no former primary is fenced.
+// no removal is held, and no address is fenced.
 func (s Service) Steady() bool {
 	for i := range s.Servers {
 		if s.Servers[i].State != Active {

@@ -41,13 +41,13 @@ func TestVerdictsOfATarget(t *testing.T) {
 		// The time for requests begins when the change is applied, however old the question is.
 		now, web := time.Now(), config.Service{Name: "web", Drain: config.Drain{Timeout: time.Minute}}
 		q := question{first: now.Add(-time.Hour), closed: map[[2]string]time.Time{}}
-		idle, overdue, used := q.drained(now, target, web, servers), q.drained(now.Add(time.Minute), target, web, servers), target.uses("web", servers)
+		idle, overdue, used := q.drained(now, target, web, servers, false), q.drained(now.Add(time.Minute), target, web, servers, false), target.uses("web", servers)
 		if (idle.waits == "") != c.idle || (overdue.waits == "") != c.overdue || (used.waits == "") != c.used ||
 			(overdue.warning != "") != (c.overdue && !c.idle) {
 			t.Errorf("%s: idle %+v, overdue %+v, used %+v", name, idle, overdue, used)
 		}
 	}
-	postponed := targetState{TargetStatus{State: Due, Waits: "reload.min_interval"}, observed{gens: map[string]uint64{"web": 4}}}
+	postponed := targetState{status: TargetStatus{State: Due, Waits: "reload.min_interval"}, observed: observed{gens: map[string]uint64{"web": 4}}}
 	if v, final := postponed.applied("web", 5); !final || v.waits == "" {
 		t.Errorf("a postponed reload is confirmed: %+v", v)
 	}

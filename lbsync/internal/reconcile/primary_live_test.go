@@ -2,7 +2,6 @@ package reconcile_test
 
 import (
 	"bufio"
-	"errors"
 	"fmt"
 	"net"
 	"net/netip"
@@ -96,14 +95,7 @@ func TestNewPrimaryClosesSessions(t *testing.T) {
 			c.fault(&old)
 			src.members(old, promoted)
 			kept := connectRedis(t, lb.Addr, "EXISTS b", ":1")
-			for worker, conn := range pooled {
-				lbtest.Eventually(t, func() error {
-					if _, err := askRedis(conn, "PING"); err == nil {
-						return errors.New("the old primary has a session in the " + worker + " worker")
-					}
-					return nil
-				})
-			}
+			awaitClosed(t, pooled)
 
 			promoted = b(service.Passing)
 			promoted.Registered[1].Drain = true

@@ -221,6 +221,7 @@ func (b *sharedState) facts(cfg *config.Config) map[string]decide.Facts {
 			}
 			facts.Gen = min(facts.Gen, found.gens[service])
 			facts.Counted = facts.Counted && found.runtime
+			facts.OldWorkers = facts.OldWorkers || (found.runtime && found.actual.OldWorkers > 0)
 			for _, srv := range servers[service] {
 				facts.Servers[srv.Name] = merge(facts.Servers[srv.Name], srv)
 				facts.Checked = facts.Checked || srv.Health != adapter.HealthUnknown

@@ -303,7 +303,6 @@ func (h *haproxyPlanner) renewBackend() error {
 }
 
 // checkMode returns an error if an existing backend has another mode than the request requires.
-// It also warns of a setting of this host that does not suit the mode.
 func (h *haproxyPlanner) checkMode() error {
 	backends := h.target.HAProxy.Backends
 	i := slices.IndexFunc(backends, func(b config.Backend) bool { return b.Name == h.Name })
@@ -314,10 +313,6 @@ func (h *haproxyPlanner) checkMode() error {
 	hasHTTPOptions := !h.onlyPort()
 	if otherMode || (mode != modeHTTP && hasHTTPOptions) {
 		return fmt.Errorf("backend %s has the mode %s; first run init with -remove, or choose another name with -name", h.Name, mode)
-	}
-
-	if advice := haproxy.RetransmissionAdvice(h.files, backends[i]); advice != "" {
-		h.warn("%s", advice)
 	}
 	return nil
 }

@@ -99,13 +99,9 @@ func TestKeepalive(t *testing.T) {
 	}
 }
 
-func TestAdviceOnRetransmissions(t *testing.T) {
+func TestLongSessionsNeedNoSysctl(t *testing.T) {
 	t.Parallel()
-	const setting = "/proc/sys/net/ipv4/tcp_retries2"
-	h := history{t, "haproxy", files{mainFile: debianMain, setting: "15\n"}}
-	h.warns(Request{Mode: modeTCP}, "net.ipv4.tcp_retries2 = 7")
-	h.warns(Request{Mode: "grpc"}, "net.ipv4.tcp_retries2 = 7")
-	h.warns(api, "")
-	h.files[setting] = "7\n"
+	h := history{t, "haproxy", files{mainFile: debianMain, "/proc/sys/net/ipv4/tcp_retries2": "15\n"}}
 	h.warns(Request{Mode: modeTCP}, "")
+	h.warns(Request{Mode: modeGRPC}, "")
 }

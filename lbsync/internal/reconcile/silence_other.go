@@ -1,0 +1,8 @@
+//go:build !linux
+
+package reconcile
+
+import "syscall"
+
+// delayAck does nothing, because only Linux has the option.
+func delayAck(_, _ string, _ syscall.RawConn) error { return nil }
