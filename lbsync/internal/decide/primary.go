@@ -40,6 +40,11 @@ type Role struct {
 	Overlap time.Time      `json:"overlap,omitzero"` // since when it serves beside another server
 	// DrainEnd is set while a former primary may finish its sessions.
 	DrainEnd time.Time `json:"drain_end,omitzero"`
+
+	// These delay a former primary after a reboot; see primary_return.go.
+	Away     bool      `json:"away,omitempty"`    // its member is not alive
+	Returned time.Time `json:"returned,omitzero"` // when its member last became alive again
+	WaitEnd  time.Time `json:"wait_end,omitzero"` // set while it waits
 }
 
 // fenced reports whether a former primary must have no sessions.
@@ -71,9 +76,11 @@ func (r Roles) fences(server string) bool {
 // members is trusted, and drain is how long a replaced primary may finish its sessions. It does not
 // change the maps and slices of r.
 func (r Roles) next(at time.Time, want desired.Result, trusted bool, drain time.Duration) Roles {
+	r = r.followReturns(at, want, trusted)
+
 	var serving []desired.Server
 	for _, s := range want.Servers {
-		if s.Healthy() && !s.Backup {
+		if s.Healthy() && !s.Backup && r.waitEnd(s.Name).IsZero() {
 			serving = append(serving, s)
 		}
 	}
@@ -138,8 +145,8 @@ func (r Roles) holdsOthers(want desired.Result) bool {
 	})
 }
 
-// nextStandbys returns the servers that can replace the primary: those that a check rejects now,
-// and earlier standbys that have neither become backups nor gone for good.
+// nextStandbys returns the servers that can replace the primary: those that a check rejects now or
+// that wait, and earlier standbys that have neither become backups nor gone for good.
 func (r Roles) nextStandbys(want desired.Result, trusted bool) map[string]string {
 	if r.Primary.Name == "" {
 		return nil
@@ -161,7 +168,8 @@ func (r Roles) nextStandbys(want desired.Result, trusted bool) map[string]string
 	}
 
 	for _, srv := range want.Servers {
-		if srv.Declines() && srv.Name != r.Primary.Name {
+		waits := !r.waitEnd(srv.Name).IsZero()
+		if (srv.Declines() || waits) && srv.Name != r.Primary.Name {
 			standbys[srv.Name] = srv.Member
 		}
 	}
@@ -178,6 +186,9 @@ func (r Roles) nextFormer(at time.Time, want desired.Result) (list []Role) {
 	for _, f := range r.Former {
 		srv, _ := want.Server(f.Name)
 		switch {
+		case f.waits():
+			f.Overlap = time.Time{}
+			f.DrainEnd = time.Time{}
 		case srv.Healthy():
 			f.DrainEnd = time.Time{}
 			if f.Name == r.Primary.Name {
@@ -204,6 +215,7 @@ func (r Roles) nextFormer(at time.Time, want desired.Result) (list []Role) {
 func (r Roles) deadline() (next time.Time) {
 	for _, role := range append([]Role{r.Primary}, r.Former...) {
 		next = Earlier(next, role.DrainEnd)
+		next = Earlier(next, role.WaitEnd)
 		if !role.Overlap.IsZero() {
 			next = Earlier(next, role.Overlap.Add(maxOverlap))
 		}
@@ -226,7 +238,7 @@ func (s *service) followPrimary(at time.Time, view View, want desired.Result) de
 	s.roles = next
 
 	// A fenced server can still be selected for traffic: the agent may keep it despite a failure,
-	// or it has keep_critical. Then repeat the selection without such servers.
+	// it has keep_critical, or it waits. Then repeat the selection without such servers.
 	spec := s.cfg.Spec
 	for _, srv := range want.Servers {
 		if srv.Selected() && s.roles.fences(srv.Name) {

@@ -13,6 +13,7 @@ import (
 	"github.com/gossip/gossip/agent/service"
 	"github.com/gossip/gossip/lbsync/internal/haproxy"
 	"github.com/gossip/gossip/lbsync/internal/lbtest"
+	"github.com/gossip/gossip/lbsync/internal/pool"
 )
 
 // startRedis returns a function that makes its member, with the services web and other.
@@ -136,4 +137,32 @@ func TestKeptCriticalInstancesServe(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestRebootedPrimaryGetsNoWrites(t *testing.T) {
+	t.Parallel()
+	a, b, lb := startRedis(t, "a"), startRedis(t, "b"), startTCPBalancer(t, runtimeTarget, "named")
+	lb.src.members(a(service.Passing), b(service.Critical))
+	answered(t, lb.loop, inUse("a"))
+	down := a(service.Passing)
+	down.Status = api.StatusFailed
+	lb.src.members(down, b(service.Passing))
+	answered(t, lb.loop, inUse("b"))
+
+	// The drain of a third member shows when the loop has followed this list.
+	c := startRedis(t, "c")
+	lb.src.members(a(service.Passing), b(service.Passing), drainedMember(c(service.Passing)))
+	answered(t, lb.loop, drainOf("c"))
+	if why, _ := lb.loop.Why("web", "a"); why.In || why.State == pool.Pending {
+		t.Errorf("the rebooted primary: %+v", why)
+	}
+	for range 10 {
+		conn := connectRedis(t, lb.Addr, "PING", "+PONG")
+		if reply, err := askRedis(conn, "EXISTS b"); reply != ":1" {
+			t.Fatalf("a session has not reached the new primary: %q, %v", reply, err)
+		}
+	}
+
+	lb.src.members(a(service.Passing), b(service.Critical))
+	connectRedis(t, lb.Addr, "EXISTS a", ":1")
 }
