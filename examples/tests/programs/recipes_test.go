@@ -13,6 +13,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/gossip/gossip/agent/agenttest/loopback"
 	"github.com/gossip/gossip/examples/internal/harness"
@@ -72,12 +73,12 @@ func TestRecipePrimary(t *testing.T) {
 			return nil
 		})
 	}
-	awaitUnlinked := func(port string) {
+	info := func(port, want string) {
 		t.Helper()
 		eventually(ctx, t, func() error {
-			r, err := s.Run(ctx, nil, "gossip", "service", "ls", "-rpc-addr="+edge.RPC, "-all", "-filter=Status == critical", "redis-replica")
-			if err != nil || !strings.Contains(r.Stdout, "db-"+port) {
-				return fmt.Errorf("the replica on port %s still passes: %+v, %w", port, r, err)
+			r, err := s.Run(ctx, nil, cli, "-p", port, "info", "replication")
+			if err != nil || !regexp.MustCompile(want).MatchString(r.Stdout) {
+				return fmt.Errorf("the Redis on port %s lacks %q: %+v, %w", port, want, r, err)
 			}
 			return nil
 		})
@@ -91,7 +92,8 @@ func TestRecipePrimary(t *testing.T) {
 	var servers []*harness.Process
 	for _, port := range []string{a, b} {
 		servers = append(servers, startRedis(port))
-		must(s.Write(port+".hcl", strings.ReplaceAll(recipe(t, "databases", "redis-primary"), "6379", port)))(t)
+		adapt := strings.NewReplacer("6379", port, "uptime_in_seconds:[1-5]?[0-9]", "uptime_in_seconds:[0-2]")
+		must(s.Write(port+".hcl", adapt.Replace(recipe(t, "databases", "redis-primary"))))(t)
 		startAgent(ctx, t, s, harness.AgentConfig{Name: "db-" + port, Args: []string{"-join=" + edge.Gossip, "-config-file=" + s.Path(port+".hcl")}})
 	}
 	redis(b, "replicaof", "127.0.0.1", a)
@@ -100,15 +102,28 @@ func TestRecipePrimary(t *testing.T) {
 
 	servers[0].Kill()
 	answers("primary")
-	awaitUnlinked(b)
+	info(b, `down_since_seconds:([3-9]|\d\d)`) // its check has run since
 	answers("replica", b)
 
 	// The promoted replica keeps the reads, but only until it has a replica of its own.
 	redis(b, "replicaof", "no", "one")
 	answers("primary", b)
 	answers("replica", b)
-	startRedis(a, "--replicaof", "127.0.0.1", b)
+	replica := startRedis(a, "--replicaof", "127.0.0.1", b)
 	answers("replica", a)
+
+	// The replica restarts empty, and cannot reach a primary.
+	servers[1].Kill()
+	replica.Kill()
+	startRedis(a, "--replicaof", "127.0.0.1", b, "--dbfilename", "empty.rdb")
+	info(a, "role:slave")
+	answers("primary")
+	answers("replica")
+	for end := time.Now().Add(3 * time.Second); time.Now().Before(end); { // three of its checks
+		if got := dig(ctx, t, s, edge, "redis-replica.service.gossip", "A"); len(got) > 0 {
+			t.Fatalf("the empty replica is listed: %v", got)
+		}
+	}
 }
 
 // job runs the script of a recipe for a host, and returns its exit code. Its make-report appends the
