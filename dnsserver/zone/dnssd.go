@@ -1,6 +1,9 @@
 package zone
 
-import "sync/atomic"
+import (
+	"math"
+	"sync/atomic"
+)
 
 // DNS-based service discovery (DNS-SD, RFC 6763). All services are listed under _tcp: services do
 // not state their protocol and should be listed once.
@@ -19,7 +22,7 @@ type instanceSets struct {
 
 func (b *instanceSets) set(t Type) *RRset {
 	if b.built.Load() == nil {
-		srv := srvSet(b.policy, upTo(rankKept), func(yield func(*entry) bool) { yield(b.entry) })
+		srv := srvSet(b.policy, upTo(rankKept), func(yield func(*entry) bool) { yield(b.entry) }, math.MaxUint16) // all keep their weights
 		b.built.CompareAndSwap(nil, &[2]*RRset{srv, b.txtSet()})
 	}
 	switch t {

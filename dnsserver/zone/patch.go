@@ -82,12 +82,20 @@ func (b *patchBase) patched() *RRset {
 			}
 		}
 		if sel.hasAny(e.now) {
-			if ok := set.addEntry(e.now, sel); !ok {
+			if ok := set.addEntry(e.now, sel, b.active.priority); !ok {
 				return nil
 			}
 		}
 	}
+	if !old.beginsWith(b.active.priority) || !set.beginsWith(b.active.priority) {
+		return nil // the best instances have no SRV records, so backups have weights
+	}
 	return set
+}
+
+// beginsWith reports whether the best SRV record has this priority, or there is none.
+func (s *RRset) beginsWith(priority uint16) bool {
+	return len(s.SRV) == 0 || s.SRV[0].Priority == priority
 }
 
 // removeEntry removes a member's records. It reports false if that is not possible.
@@ -111,8 +119,9 @@ func (s *RRset) removeEntry(p *entry, sel selection) bool {
 }
 
 // addEntry adds a member's records to a set that is being patched. It reports false if they would
-// affect other records. The set must then be built from scratch.
-func (s *RRset) addEntry(p *entry, sel selection) bool {
+// affect other records. The set must then be built from scratch. inUse is the priority that gets
+// traffic.
+func (s *RRset) addEntry(p *entry, sel selection, inUse uint16) bool {
 	if p.host.A.Stale {
 		return false // the whole set becomes stale
 	}
@@ -130,7 +139,7 @@ func (s *RRset) addEntry(p *entry, sel selection) bool {
 	}
 
 	// Build the SRV records of this member alone, and insert each at the end of its priority.
-	one := srvSet(&policy{}, sel, func(yield func(*entry) bool) { yield(p) })
+	one := srvSet(&policy{}, sel, func(yield func(*entry) bool) { yield(p) }, inUse)
 	if !one.patchable {
 		return false
 	}

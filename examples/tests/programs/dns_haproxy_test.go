@@ -87,6 +87,55 @@ func TestHAProxySnippet(t *testing.T) {
 	}
 }
 
+// startWeb runs a server, and registers it as an instance of a service.
+func startWeb(ctx context.Context, t *testing.T, s *harness.Stage, a *harness.Agent, service, id string, priority int) {
+	t.Helper()
+	web := must(harness.NewService(id, nil))(t)
+	if err := web.Open(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(web.Kill)
+	const definition = "service {\nname = %q\nid = %q\nport = %d\npriority = %d\n}\n"
+	must(s.Write(id+".hcl", fmt.Sprintf(definition, service, id, harness.Port(web.Addr), priority)))(t)
+	runGossip(ctx, t, s, a, "service", "register", s.Path(id+".hcl"))
+}
+
+// startWithSnippet runs HAProxy with the snippet for the service web, and returns its address.
+func startWithSnippet(ctx context.Context, t *testing.T, s *harness.Stage, a *harness.Agent) string {
+	t.Helper()
+	addr := must(loopback.FreeAddr(harness.Loopback(1)))(t)
+	must(s.Write("haproxy.cfg", runGossip(ctx, t, s, a, "dns", "snippet", "haproxy", "-listen="+addr)))(t)
+	must(s.Start("haproxy", need(t, "haproxy"), "-db", "-f", "haproxy.cfg"))(t)
+	return addr
+}
+
+func TestHAProxySnippetSparesBackups(t *testing.T) {
+	t.Parallel()
+	need(t, "haproxy")
+	ctx, s := within(t), stage(t)
+	a := startAgent(ctx, t, s, harness.AgentConfig{Name: "a"})
+	startWeb(ctx, t, s, a, "web", "first", 0)
+	startWeb(ctx, t, s, a, "web", "backup", 1)
+	addr := startWithSnippet(ctx, t, s, a)
+
+	servesAlone := func(id string) {
+		t.Helper()
+		eventually(ctx, t, func() error {
+			for range 20 {
+				if text, err := harness.Get(ctx, addr); !strings.Contains(text, "hello from "+id) {
+					return fmt.Errorf("got %q, %w; want only %s", text, err, id)
+				}
+			}
+			return nil
+		})
+	}
+	servesAlone("first")
+	runGossip(ctx, t, s, a, "service", "maintenance", "first", "on")
+	servesAlone("backup")
+	runGossip(ctx, t, s, a, "service", "maintenance", "first", "off")
+	servesAlone("first")
+}
+
 // runGossip runs a command for an agent, and returns its output.
 func runGossip(ctx context.Context, t *testing.T, s *harness.Stage, a *harness.Agent, args ...string) string {
 	t.Helper()
