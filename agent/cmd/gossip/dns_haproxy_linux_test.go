@@ -86,7 +86,7 @@ func TestHAProxyWithRemoteAgent(t *testing.T) {
 			snippet := runProgram(t, "gossip", "dns", "snippet", "-dns-addr", local, "-dns-zone", "gossip", "-also", remote, "haproxy").stdout
 			// HAProxy queries ten times as often as by default, which is each second.
 			const hold = 3 * time.Second
-			snippet = strings.ReplaceAll(snippet, " 30s\n", " 3s\n")
+			snippet = strings.ReplaceAll(snippet, " 1d\n", " 3s\n")
 			snippet = strings.Replace(snippet, "  hold ", "  timeout resolve 100ms\n  hold ", 1)
 			file := filepath.Join(dir, "haproxy.cfg")
 			text := fmt.Sprintf("global\n  stats socket %s level admin\ndefaults\n  mode tcp\n  timeout connect 1s\n  timeout client 1s\n  timeout server 1s\n%s", socket, snippet)

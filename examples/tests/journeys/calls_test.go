@@ -132,7 +132,8 @@ func (j *calls) setUpServices() {
 	}
 
 	j.follow(callAService, "dns snippet", caller)
-	j.run(caller, j.adapt(callAService, "dns snippet", "api", "orders", ":8080", ":8081")) // a second service
+	j.run(caller, j.adapt(callAService, "dns snippet", "api", "orders", "8080", "8081")) // a second service
+	j.follow(callAService, "dns snippet", caller)                                        // stoppingCaller reboots with this file
 	j.await(caller, "curl -fsS "+sharedHTTP+" "+localHTTP, "web-")
 }
 

@@ -87,17 +87,21 @@ func TestHAProxySnippet(t *testing.T) {
 	}
 }
 
-// startWeb runs a server, and registers it as an instance of a service.
-func startWeb(ctx context.Context, t *testing.T, s *harness.Stage, a *harness.Agent, service, id string, priority int) {
+// openWeb runs a server, and returns its port.
+func openWeb(t *testing.T, id string) string {
 	t.Helper()
 	web := must(harness.NewService(id, nil))(t)
 	if err := web.Open(); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(web.Kill)
-	const definition = "service {\nname = %q\nid = %q\nport = %d\npriority = %d\n}\n"
-	must(s.Write(id+".hcl", fmt.Sprintf(definition, service, id, harness.Port(web.Addr), priority)))(t)
-	runGossip(ctx, t, s, a, "service", "register", s.Path(id+".hcl"))
+	return strconv.Itoa(harness.Port(web.Addr))
+}
+
+// startWeb runs a server, and registers it as an instance of a service.
+func startWeb(ctx context.Context, t *testing.T, s *harness.Stage, a *harness.Agent, service, id string) {
+	t.Helper()
+	runGossip(ctx, t, s, a, "service", "register", "-name="+service, "-id="+id, "-port="+openWeb(t, id))
 }
 
 // startWithSnippet runs HAProxy with the snippet for the service web, and returns its address.
@@ -109,31 +113,34 @@ func startWithSnippet(ctx context.Context, t *testing.T, s *harness.Stage, a *ha
 	return addr
 }
 
+// awaitOnly waits until many requests in a row reach the server with this ID.
+func awaitOnly(ctx context.Context, t *testing.T, addr, id string) {
+	t.Helper()
+	eventually(ctx, t, func() error {
+		for range 20 {
+			if text, err := harness.Get(ctx, addr); !strings.Contains(text, "hello from "+id) {
+				return fmt.Errorf("got %q, %w; want only %s", text, err, id)
+			}
+		}
+		return nil
+	})
+}
+
 func TestHAProxySnippetSparesBackups(t *testing.T) {
 	t.Parallel()
 	need(t, "haproxy")
 	ctx, s := within(t), stage(t)
 	a := startAgent(ctx, t, s, harness.AgentConfig{Name: "a"})
-	startWeb(ctx, t, s, a, "web", "first", 0)
-	startWeb(ctx, t, s, a, "web", "backup", 1)
+	startWeb(ctx, t, s, a, "web", "first")
+	startAgent(ctx, t, s, harness.AgentConfig{Name: "b", Args: []string{"-join=" + a.Gossip, "-tag=svc:web=" + openWeb(t, "backup") + ",p=1"}})
+	sees(ctx, t, a, "b", "alive")
 	addr := startWithSnippet(ctx, t, s, a)
 
-	servesAlone := func(id string) {
-		t.Helper()
-		eventually(ctx, t, func() error {
-			for range 20 {
-				if text, err := harness.Get(ctx, addr); !strings.Contains(text, "hello from "+id) {
-					return fmt.Errorf("got %q, %w; want only %s", text, err, id)
-				}
-			}
-			return nil
-		})
-	}
-	servesAlone("first")
+	awaitOnly(ctx, t, addr, "first")
 	runGossip(ctx, t, s, a, "service", "maintenance", "first", "on")
-	servesAlone("backup")
+	awaitOnly(ctx, t, addr, "backup")
 	runGossip(ctx, t, s, a, "service", "maintenance", "first", "off")
-	servesAlone("first")
+	awaitOnly(ctx, t, addr, "first")
 }
 
 // runGossip runs a command for an agent, and returns its output.

@@ -228,3 +228,36 @@ func TestRecipeGoClient(t *testing.T) {
 	startAgent(ctx, t, s, harness.AgentConfig{Name: "b", RPC: a.RPC, Args: []string{"-tag=svc:web=9090"}})
 	prints(":9090]")
 }
+
+// The commands of the guide run with a file of the test, and with a restart in place of the reload.
+func TestHAProxySnippetIsReplaced(t *testing.T) {
+	t.Parallel()
+	haproxy := need(t, "haproxy")
+	ctx, s := within(t), stage(t)
+	a := startAgent(ctx, t, s, harness.AgentConfig{Name: "a"})
+	startWeb(ctx, t, s, a, "api", "api")
+	startWeb(ctx, t, s, a, "orders", "orders")
+	must(s.Write("haproxy.cfg", "global\n  zero-warning\n"))(t)
+
+	follow := func(service, port string) int {
+		script := strings.NewReplacer(
+			"sudo apt install -y haproxy", "", "sudo systemctl reload haproxy", "true", "sudo haproxy", haproxy,
+			"sudo ", "", "/etc/haproxy/", "", "api", service, "8080", port,
+		).Replace(block(t, "guide/call-a-service", "dns snippet"))
+		env := []string{"GOSSIP_RPC_ADDR=" + a.RPC, "PATH=" + s.Bin + ":" + os.Getenv("PATH"), "TMPDIR=" + t.TempDir()}
+		return must(s.Run(ctx, env, "/bin/sh", "-c", script))(t).Code
+	}
+	first, second := freePort(t), freePort(t)
+	for _, c := range [][2]string{{"orders", first}, {"orders", second}, {"api", first}, {"api", first}} {
+		if code := follow(c[0], c[1]); code != 0 {
+			t.Fatalf("%v: exit code %d", c, code)
+		}
+	}
+	if follow("no.label", first) == 0 {
+		t.Error("the commands succeed for an invalid service")
+	}
+
+	must(s.Start("haproxy", haproxy, "-db", "-f", "haproxy.cfg"))(t)
+	awaitOnly(ctx, t, "127.0.0.1:"+first, "api")
+	awaitOnly(ctx, t, "127.0.0.1:"+second, "orders")
+}

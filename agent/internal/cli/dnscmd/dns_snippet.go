@@ -31,7 +31,8 @@ for HAProxy, so that it finds servers by DNS. The zone and the DNS address come 
 agent, unless you set the flags.
 
 With -listen, HAProxy's configuration is complete, for programs on this host that call a service by
-HTTP. Append it to haproxy.cfg, once for each service, each with its own port:
+HTTP. Add it to haproxy.cfg, with one port for each service. To change it later, replace the lines
+from '# BEGIN gossip-PORT' to '# END gossip-PORT':
 
     gossip dns snippet haproxy -service api -listen 127.0.0.1:8080`,
 		Setup: func(c *cli.Env, fs *flag.FlagSet) cli.Action {

@@ -135,6 +135,31 @@ func TestListen(t *testing.T) {
 	}
 }
 
+// HAProxy would let both sections bind the port, and mix their requests.
+func TestTwoServicesOnOnePortAreRejected(t *testing.T) {
+	t.Parallel()
+	program := lookup(t, "haproxy")
+	var both string
+	for _, service := range []string{"web", "api"} {
+		p := variants[""]
+		p.Service = service
+		p.Listen = "127.0.0.1:8080"
+		text, err := Render("haproxy", p)
+		if err != nil {
+			t.Fatal(err)
+		}
+		both += text
+	}
+
+	file := filepath.Join(t.TempDir(), "haproxy.cfg")
+	if err := os.WriteFile(file, []byte(both), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if out, err := exec.CommandContext(t.Context(), program, "-c", "-f", file).CombinedOutput(); err == nil {
+		t.Errorf("HAProxy accepts the file: %s", out)
+	}
+}
+
 // lookup returns the path of a program, also in /usr/sbin. If it is missing, the test is skipped.
 func lookup(t *testing.T, program string) string {
 	t.Helper()

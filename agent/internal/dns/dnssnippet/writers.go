@@ -95,17 +95,20 @@ const (
 )
 
 // haproxy returns a resolvers section for the agents, and a backend that follows the SRV records.
-// With an address to listen on, that is a listen section, which needs no defaults. Both names then
-// have the service and the port, because HAProxy rejects a second section of the same name.
+//
+// With an address to listen on, that is a listen section, which needs no defaults. HAProxy lets two
+// sections bind one port, and then mixes their requests. So the names have only the port, which makes
+// HAProxy reject the second section. The first and last line let a script replace the snippet.
 func haproxy(v values) string {
-	resolvers := v.id
-	heading := "backend " + v.Service + "\n"
-	if v.listen.IsValid() {
-		name := fmt.Sprintf("%s-%d", v.Service, v.listen.Port())
-		resolvers += "-" + name
-		heading = haproxyListen(name, v.listen)
+	if !v.listen.IsValid() {
+		return haproxySections(v, v.id, "backend "+v.Service+"\n")
 	}
+	name := fmt.Sprintf("gossip-%d", v.listen.Port())
+	return "# BEGIN " + name + "\n" + haproxySections(v, name, haproxyListen(name, v.listen)) + "# END " + name + "\n"
+}
 
+// haproxySections returns the resolvers section with this name, and the section that begins with heading.
+func haproxySections(v values, resolvers, heading string) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "# haproxy.cfg; then: systemctl reload haproxy\nresolvers %s\n", resolvers)
 	for i, a := range v.addrs {
@@ -117,9 +120,9 @@ func haproxy(v values) string {
   hold obsolete 2s
   hold nx 5s
   hold other 5s
-  # Keep the servers for 30 s when the agents do not answer.
-  hold refused 30s
-  hold timeout 30s
+  # Keep the servers for a day when the agents do not answer.
+  hold refused 1d
+  hold timeout 1d
 `)
 
 	b.WriteString("\n" + heading)
