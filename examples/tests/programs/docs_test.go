@@ -175,3 +175,23 @@ func anchors(page string) (list []string) {
 	}
 	return list
 }
+
+// From version 3.3 on, HAProxy refuses a frontend with the name of a backend.
+func TestFrontendsHaveTheirOwnNames(t *testing.T) {
+	t.Parallel()
+	frontend, found := regexp.MustCompile(`(?m)^ *frontend (\S+)$`), 0
+	for _, pattern := range []string{"../docs/*/*.md", "../docs/*/*/*.md", "*/*.cfg", "*/*/*.cfg"} {
+		for _, file := range must(filepath.Glob(pattern))(t) {
+			text := string(must(os.ReadFile(file))(t))
+			for _, m := range frontend.FindAllStringSubmatch(text, -1) {
+				found++
+				if strings.Contains(text, "backend "+m[1]+"\n") {
+					t.Errorf("%s: a frontend and a backend have the name %s", file, m[1])
+				}
+			}
+		}
+	}
+	if found < 5 {
+		t.Errorf("found only %d frontends", found)
+	}
+}
