@@ -248,11 +248,16 @@ variable "balancers" {
   }
 
   validation {
+    condition     = !anytrue([for b in var.balancers : try(b.mode == "tcp" && startswith(b.listen, ":"), false)])
+    error_message = "With TCP, listen needs an address, such as \"10.0.0.5:6379\". Use \"0.0.0.0:6379\" to open the service to each network of the host."
+  }
+
+  validation {
     condition = alltrue(flatten([for first, a in var.balancers : [for second, b in var.balancers : [
       try(a.type == b.type, false),
       try(a.mode != "tcp", true),
       length(setintersection([for each in [a, b] : try(coalescelist([for host in flatten([each.host]) : lower(trimsuffix(host, "."))]), ["*"])]...)) == 0,
-    ] if first != second && try(coalesce(a.listen), ":80") == try(coalesce(b.listen), ":80")]]))
+    ] if first != second && trimprefix(try(coalesce(a.listen), ":80"), "0.0.0.0") == trimprefix(try(coalesce(b.listen), ":80"), "0.0.0.0")]]))
     error_message = "Services that share a listen address need HTTP, the same type, and different names in host. Only one can omit host."
   }
 }

@@ -74,6 +74,14 @@ func TestStoredLbsyncInit(t *testing.T) {
 				f := newFront(t, kind, writer)
 				f.init(writer, "").ok(t)
 				f.takeOver(reader, "")
+				if reader == previous && kind == "nginx" { // it takes the new lines for edits
+					before := f.frontends()
+					if got := f.init(reader, "-host=web.test"); !strings.Contains(got.stderr, "that line was edited") {
+						t.Errorf("got %v", got)
+					}
+					same(t, "the site", before, f.frontends())
+					return
+				}
 				f.init(reader, "-host=web.test").ok(t)
 				f.await(surface{"application X-Forwarded-For": clientIP, "application X-Forwarded-Proto": "http", "application X-Real-Ip": ""})
 			})
@@ -81,7 +89,8 @@ func TestStoredLbsyncInit(t *testing.T) {
 	})
 }
 
-// TestStoredLbsyncInitRemove requires that a build recognises each line that the other has written.
+// TestStoredLbsyncInitRemove requires that the tree recognises each line that a release has written.
+// The previous release may leave what it takes for edits, and the global limits for gRPC.
 func TestStoredLbsyncInitRemove(t *testing.T) {
 	storedSince(t, "0.5.0", func(t *testing.T, writer, reader *build) {
 		for options, since := range map[string]string{
@@ -100,7 +109,17 @@ func TestStoredLbsyncInitRemove(t *testing.T) {
 					f.init(writer, options).ok(t)
 					stop := f.takeOver(reader, options)
 					stop()
-					f.init(reader, "-remove").ok(t)
+					out := f.init(reader, "-remove").ok(t)
+					switch {
+					case reader == previous && strings.Contains(out, "edited lines"):
+						f.await(surface{"status": "200"})
+						return
+					case reader == previous && options == "-mode=grpc":
+						if text := f.frontends(); strings.Contains(text, "default_backend web") {
+							t.Errorf("the frontend remains:\n%s", text)
+						}
+						return
+					}
 					same(t, "the configuration", before, f.frontends())
 					if text := read(t, f.dir, "lbsync.hcl"); strings.Contains(text, "target ") {
 						t.Errorf("the target remains:\n%s", text)
@@ -112,7 +131,7 @@ func TestStoredLbsyncInitRemove(t *testing.T) {
 }
 
 // takeOver starts the agent and the daemon of a build. It then repeats init, as tools do that
-// configure hosts.
+// configure hosts. That changes only what docs/upgrade.md repairs in this way.
 func (f front) takeOver(b *build, options string) (stop func()) {
 	before := f.frontends() + read(f.t, f.dir, "lbsync.hcl")
 	changeAll(b, f.hosts...)
@@ -120,7 +139,11 @@ func (f front) takeOver(b *build, options string) (stop func()) {
 	stop = f.start(b)
 	f.init(b, options).ok(f.t)
 	f.await(surface{"status": "200"})
-	same(f.t, "the configuration", before, f.frontends()+read(f.t, f.dir, "lbsync.hcl"))
+	if repairs := b == tree && (options == "" || options == "-mode=grpc"); repairs {
+		f.init(b, options).ok(f.t, "Nothing to change")
+	} else {
+		same(f.t, "the configuration", before, f.frontends()+read(f.t, f.dir, "lbsync.hcl"))
+	}
 	return stop
 }
 

@@ -11,10 +11,9 @@ import (
 )
 
 var (
-	// locationHead matches the lines of a site that the steps for its conversion replace.
-	locationHead = regexp.MustCompile(`(?s) *(set \$lbsync_stream.*?try_files ""[^\n]*|# Add settings.*?location / \{)\n`)
-	earlyJumps   = regexp.MustCompile(`.*return 418.*\n`)
-	eventsLines  = regexp.MustCompile(`.*@events.*\n`)
+	rootLocation = regexp.MustCompile(`(?m)^ *location / .*\n`)
+	headerLines  = regexp.MustCompile(`(?m)^    proxy_set_header.*\n`)
+	streamLines  = regexp.MustCompile(`.*(\$lbsync_stream|@events|@websocket|# Add settings).*\n`)
 )
 
 // editSites changes the text of each site of init.
@@ -43,28 +42,31 @@ func (f front) awaitStreams(from, status string) {
 
 // TestStoredAccessRulesOfEarlierSite follows the steps of the manual for a site that a release has written.
 func TestStoredAccessRulesOfEarlierSite(t *testing.T) {
-	const rule = "        deny " + clientIP + ";\n"
+	const rule = "        deny " + clientIP + "; proxy_set_header X-User guest;\n"
 	storedSince(t, "0.6.0", func(t *testing.T, writer, reader *build) {
 		f := newFront(t, "nginx", writer)
 		f.init(writer, "").ok(t)
 		f.editSites(strings.NewReplacer("        proxy_pass", rule+"        proxy_pass").Replace)
 		changeAll(reader, f.hosts...)
 
-		if earlyJumps.MatchString(f.frontends()) {
-			if got := f.init(reader, ""); !strings.Contains(got.stderr, "bypasses your lines") {
-				t.Errorf("init does not warn: %+v", got)
+		if streamLines.MatchString(f.frontends()) {
+			if got := f.init(reader, ""); !strings.Contains(got.stderr, "convert the site") {
+				t.Errorf("init does not refuse: %+v", got)
 			}
 			_, steps, _ := strings.Cut(read(t, tree.src, "docs/reference/lbsync/nginx-access-rules.md"), "```nginx\n")
 			head, _, _ := strings.Cut(steps, "```")
-			if !strings.Contains(f.frontends(), "location @events") {
-				head = eventsLines.ReplaceAllString(head, "")
-			}
 			f.editSites(func(site string) string {
-				return locationHead.ReplaceAllLiteralString(earlyJumps.ReplaceAllString(site, ""), head)
+				headers := strings.Join(headerLines.FindAllString(site, -1), "")
+				site = rootLocation.ReplaceAllLiteralString(headerLines.ReplaceAllString(site, ""), head+headers)
+				return streamLines.ReplaceAllString(site, "")
 			})
 		}
 		f.awaitStreams(clientIP, "403")
 		f.awaitStreams(proxyIP, "200")
+
+		if reader != tree {
+			return
+		}
 
 		// init takes the new lines for its own.
 		f.editSites(strings.NewReplacer(rule, "").Replace)

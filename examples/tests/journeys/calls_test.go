@@ -128,7 +128,7 @@ func (j *calls) setUpServices() {
 		initGRPC := j.script(callAService, "-mode grpc")
 		j.run(host, initGRPC)
 		j.prints(host, initGRPC, "Nothing to change.")
-		j.run(host, "sudo gossip-lbsync init haproxy -service orders -listen :9001")
+		j.run(host, "sudo gossip-lbsync init haproxy -service orders -listen 10.0.0.100:9001")
 	}
 
 	j.follow(callAService, "dns snippet", caller)
@@ -353,5 +353,6 @@ func (j *calls) noReload() {
 func (j *calls) removal() {
 	j.run(edge, "sudo gossip-lbsync init haproxy -service orders -remove")
 	j.run(edge, "! sudo grep orders /etc/haproxy/{haproxy,lbsync}.cfg /etc/gossip/lbsync.hcl")
-	j.await(outside, "curl -fsS http://edge:8080/ && ! : </dev/tcp/edge/9000", "web-")
+	j.await(edge, "ss -Hltn sport :9000 | { ! grep .; }", "")
+	j.await(outside, "curl -fsS http://edge:8080/", "web-")
 }

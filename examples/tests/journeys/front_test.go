@@ -107,6 +107,9 @@ func (f *front) deployBesideWebSocket() {
 			'Sec-WebSocket-Version: 13' 'Sec-WebSocket-Key: AAAAAAAAAAAAAAAAAAAAAA==' '' >frames`)
 	f.await(outside, "cat websocket", "HTTP/1.1 101")
 	f.idleSince = time.Now()
+	if f.kind == withNginx { // it needs a ping each minute
+		f.run(outside, `while sleep 60 && [ -p frames ]; do printf '\x89\x80mask' 1<>frames; done >/dev/null 2>&1 &`)
+	}
 	f.run(edge, fmt.Sprintf(`master=$(systemctl show -P MainPID %s)
 		printf 'pid=%%s,\n' $(cat /proc/$master/task/$master/children) >old-workers; sudo systemctl reload %[1]s`, f.kind))
 	f.await(edge, "sudo ss -ltnp | { ! grep -f old-workers; }", "")

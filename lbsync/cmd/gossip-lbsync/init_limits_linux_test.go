@@ -2,9 +2,9 @@ package main
 
 import (
 	"bufio"
-	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -27,28 +27,49 @@ func (s frontSite) serveSecurely(handler http.HandlerFunc) {
 	s.must("web -host shop.test -cert " + lbtest.Write(s.T, s.run, "shop.pem", cert+key))
 }
 
+// events answers /events with one server-sent event, and keeps the stream open. The query has further
+// headers of the response.
+func events(w http.ResponseWriter, r *http.Request) {
+	if r.URL.Path != "/events" {
+		return
+	}
+	maps.Copy(w.Header(), r.URL.Query())
+	w.Header().Set("Content-Type", "text/event-stream")
+	fmt.Fprint(w, "data: first\n\n")
+	_ = http.NewResponseController(w).Flush()
+	select {
+	case <-r.Context().Done():
+	case <-time.After(eventLimit):
+	}
+}
+
+const (
+	eventLimit = 20 * time.Second
+	// unchunked is a query for events. Chunks can pass a buffer of nginx.
+	unchunked = "?Transfer-Encoding=identity"
+)
+
+// getsEvent checks that the event of events arrives before the end of its stream.
+func (s frontSite) getsEvent(url string) {
+	s.Helper()
+	start := time.Now()
+	resp, err := s.send(clientIP, url, "Accept", "text/event-stream")
+	if err != nil {
+		s.Fatal(err)
+	}
+	defer resp.Body.Close()
+	line, err := bufio.NewReader(resp.Body).ReadString('\n')
+	if took := time.Since(start); line != "data: first\n" || took >= eventLimit {
+		s.Errorf("%s: got %q, %v after %v", url, line, err, took)
+	}
+}
+
 func TestInitPassesServerSentEvents(t *testing.T) {
 	forBothBalancers(t, func(s frontSite) {
-		stream, end := context.WithCancel(s.Context())
-		defer end()
-		s.serveSecurely(func(w http.ResponseWriter, r *http.Request) {
-			if r.URL.Path == "/events" {
-				w.Header().Set("Content-Type", "text/event-stream")
-				w.Header().Set("Transfer-Encoding", "identity") // chunks can pass a buffer of nginx
-				fmt.Fprint(w, "data: first\n\n")
-				_ = http.NewResponseController(w).Flush()
-				<-stream.Done()
-			}
-		})
-		defer time.AfterFunc(20*time.Second, end).Stop()
-		resp, err := s.send(clientIP, "https://shop.test/events", "Accept", "text/event-stream")
-		if err != nil {
-			s.Fatal(err)
-		}
-		defer resp.Body.Close()
-		if line, err := bufio.NewReader(resp.Body).ReadString('\n'); line != "data: first\n" || stream.Err() != nil {
-			s.Errorf("got %q, %v; the end of the stream: %v", line, err, stream.Err())
-		}
+		s.serveSecurely(events)
+		s.gets(" 200 ", clientIP, "https://shop.test/")
+		s.getsEvent("https://shop.test/events")
+		s.getsEvent("https://shop.test/events" + unchunked + "&X-Accel-Buffering=no")
 	})
 }
 

@@ -2,7 +2,6 @@ package main
 
 import (
 	"bufio"
-	"cmp"
 	"fmt"
 	"io"
 	"net/http"
@@ -18,11 +17,11 @@ import (
 	"github.com/gossip/gossip/lbsync/internal/lbtest"
 )
 
-// streamHeaders has the headers of each kind of request, by the location of nginx that serves it.
+// streamHeaders has the headers of each kind of request, by its name.
 var streamHeaders = map[string][]string{
-	"/":          nil,
-	"@events":    {"Accept", "text/event-stream"},
-	"@websocket": {"Connection", "Upgrade", "Upgrade", "websocket"},
+	"a page":      nil,
+	"events":      {"Accept", "text/event-stream"},
+	"a WebSocket": {"Connection", "Upgrade", "Upgrade", "websocket"},
 }
 
 // streamURI would change if nginx decoded it, and encoded it again.
@@ -45,11 +44,16 @@ func newStreamSite(t *testing.T) *streamSite {
 	}
 
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/user" {
+			fmt.Fprintln(w, r.Header["X-User"], r.Header["X-Forwarded-For"])
+			return
+		}
 		if r.Header.Get("Upgrade") != "" {
 			mirror("web")(w, r)
 			return
 		}
 		w.Header().Set("Transfer-Encoding", "identity") // chunks can pass a buffer of nginx
+		w.Header().Set("X-Accel-Buffering", "no")
 		fmt.Fprintln(w, r.RequestURI)
 		if r.Header.Get("Accept") == "text/event-stream" {
 			_ = http.NewResponseController(w).Flush()
@@ -76,12 +80,11 @@ func below(site, beginning, line string) string {
 }
 
 // load replaces the site, and reloads nginx. The site gets a new port, so that no old worker
-// answers. Its named locations add a header with their name.
+// answers.
 func (s *streamSite) load(site string) {
 	s.Helper()
 	s.plain = lbtest.FreeAddr(s.T, "127.0.0.1")
 	site = regexp.MustCompile(`listen .*;`).ReplaceAllString(site, "listen "+s.plain+";")
-	site = regexp.MustCompile(`location (@\w+) \{`).ReplaceAllString(site, "$0 add_header Served-By $1 always;")
 	site = below(site, "server_name", "location = /loaded { return 204; }")
 	site = below(site, "server_name", "location = /auth { if ($limited) { return 401; } return 204; }")
 	lbtest.Write(s.T, s.etc, s.file, site)
@@ -122,14 +125,11 @@ func (s *streamSite) refuses(rule string, status int) {
 	}
 }
 
-// streams checks that each kind of request from proxyIP works, with the settings of its location.
+// streams checks that each kind of request from proxyIP works.
 func (s *streamSite) streams(rule string) {
 	s.Helper()
 	for kind := range streamHeaders {
 		resp := s.open(proxyIP, kind)
-		if got := cmp.Or(resp.Header.Get("Served-By"), "/"); got != kind {
-			s.Errorf("%s: a request for %s gets %s from %s", rule, kind, resp.Status, got)
-		}
 		if socket, ok := resp.Body.(io.ReadWriteCloser); ok {
 			s.exchange(socket, "hello\n", "hello\n")
 			continue
@@ -137,7 +137,7 @@ func (s *streamSite) streams(rule string) {
 
 		line, err := bufio.NewReader(resp.Body).ReadString('\n')
 		resp.Body.Close()
-		if line != streamURI+"\n" || kind == "@websocket" {
+		if line != streamURI+"\n" || kind == "a WebSocket" {
 			s.Errorf("%s: a request for %s gets %q, %v", rule, kind, line, err)
 		}
 	}
@@ -175,7 +175,6 @@ func TestAccessRulesApplyToStreams(t *testing.T) {
 	s.streams("limit_except GET")
 }
 
-// A stream passes two locations, but must count once.
 func TestLimitsCountStreamsOnce(t *testing.T) {
 	t.Parallel()
 	for _, rule := range []string{"limit_req zone=requests;", "limit_conn connections 1;"} {
@@ -183,7 +182,7 @@ func TestLimitsCountStreamsOnce(t *testing.T) {
 			t.Run("", func(t *testing.T) {
 				s := newStreamSite(t)
 				s.load(below(s.written, place, rule))
-				first := s.open(clientIP, "@websocket")
+				first := s.open(clientIP, "a WebSocket")
 				defer first.Body.Close()
 				if first.StatusCode != http.StatusSwitchingProtocols {
 					t.Errorf("%s below %s: the first request gets %s", rule, place, first.Status)
@@ -191,6 +190,21 @@ func TestLimitsCountStreamsOnce(t *testing.T) {
 				s.refuses(rule+" below "+place, http.StatusServiceUnavailable)
 				s.streams(rule + " below " + place)
 			})
+		}
+	}
+}
+
+func TestHeadersOfLocationApplyToStreams(t *testing.T) {
+	s := newStreamSite(t)
+	s.load(below(s.written, "location / {", "proxy_set_header X-User guest;"))
+	for kind, headers := range streamHeaders {
+		resp, err := s.send(clientIP, "http://shop.test/user", append([]string{"X-User", "admin"}, headers...)...)
+		if err != nil {
+			t.Fatal(err)
+		}
+		body, err := io.ReadAll(resp.Body)
+		if string(body) != "[guest] [127.0.0.1]\n" {
+			t.Errorf("for %s, the service gets %q, %v", kind, body, err)
 		}
 	}
 }

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -17,7 +18,7 @@ import (
 )
 
 // status shows the status of the running gossip-lbsync, or else the recorded state. With -check, a
-// fault is returned as an error.
+// fault or a leak is returned as an error.
 func status(ctx context.Context, in invocation) (int, error) {
 	s, offline, err := ask[reconcile.Status](ctx, in, control.Status, control.Subject{})
 	if offline {
@@ -36,17 +37,32 @@ func status(ctx context.Context, in invocation) (int, error) {
 		}
 	}
 
+	// Read the files now, because the running program notices an upgrade or a repair only later.
+	leaks := []reconcile.Leak{}
+	var leakErr error
+	for _, t := range in.cfg.Targets {
+		leaks = append(leaks, setup.Leaks(ctx, t)...)
+	}
+	for _, leak := range leaks {
+		if in.opt.check {
+			leakErr = errors.Join(leakErr, errors.New(leak.String()))
+		} else {
+			fmt.Fprintln(in.stderr, "warning:", leak)
+		}
+	}
+
 	if in.opt.format == "json" {
 		err = writeJSON(in.stdout, struct {
 			Running bool `json:"running"`
 			reconcile.Status
-		}{!offline, s})
+			Leaks []reconcile.Leak `json:"leaks"`
+		}{!offline, s, leaks})
 	} else {
 		_, err = write(in.stdout, statusText(s, !offline, in.opt.config, time.Now()))
 	}
 
 	if err == nil && in.opt.check {
-		err = s.Fault()
+		err = errors.Join(s.Fault(), leakErr)
 	}
 	if err != nil {
 		return exitError, err

@@ -28,6 +28,7 @@ func TestProblemsOfATarget(t *testing.T) {
 	}
 	var (
 		exposed     change = func(t *targetFacts) { t.exposed = "shows it" }
+		leaks       change = func(t *targetFacts) { t.leaks = []Leak{{Text: "opens db"}, {Text: "opens web"}} }
 		stopped     change = func(t *targetFacts) { t.down = notRunning("read: not running: no pid file") }
 		unserved    change = func(t *targetFacts) { t.unserved = map[string]string{"web": "web/a is down"} }
 		unreachable change = func(t *targetFacts) { t.unreachable = map[string]string{"web": "refused"} }
@@ -64,6 +65,8 @@ func TestProblemsOfATarget(t *testing.T) {
 		"slow link":             {[]change{slow(true, true)}, `fault balancer-connect-timeout [^;]* connect_timeout [^;]*`},
 		"one slow server":       {[]change{slow(true, false)}, `warn balancer-connect-timeout .* connect_timeout .*`},
 		"readable password":     {[]change{exposed}, `warn balancer-password-readable lb shows it`},
+		"leaks":                 {[]change{leaks}, `warn balancer-leak lb opens db .* all 2 leaks.`},
+		"leaks, in an outage":   {[]change{leaks, unserved}, `fault balancer-no-server [^;]*; warn balancer-leak .*`},
 		"may be empty":          {[]change{empty, unserved, mayBeEmpty}, ``},
 		"may be empty, is not":  {[]change{unserved, mayBeEmpty}, `fault balancer-no-server lb has no working server.*`},
 		"empty template":        {[]change{empty, template}, ``},

@@ -9,10 +9,12 @@ import (
 	"net/http"
 	"net/netip"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/gossip/gossip/lbsync/internal/config"
+	"github.com/gossip/gossip/lbsync/internal/haproxy/cli"
 	"github.com/gossip/gossip/lbsync/internal/pool"
 	"github.com/gossip/gossip/lbsync/internal/served"
 )
@@ -31,6 +33,9 @@ func (r *run) awaitServing(ctx context.Context) error {
 		url, _ := r.url(host)
 		r.say("%s serves %s at %s.", r.Kind, r.Service, url)
 	}
+	if !hasAddress(r.at.Addr()) {
+		r.say("This host does not have %s now, so init has tested only the listener and the servers.", r.at.Addr())
+	}
 	return nil
 }
 
@@ -44,6 +49,8 @@ func (r *run) checkServing(ctx context.Context) error {
 	}
 
 	switch {
+	case !hasAddress(r.at.Addr()): // a connection would test another host
+		return r.checkStandby(ctx)
 	case r.backendMode == modeTCP:
 		return checkStaysOpen(ctx, local(r.at))
 	case r.backendMode == modeGRPC:
@@ -57,6 +64,35 @@ func (r *run) checkServing(ctx context.Context) error {
 		}
 	}
 	return r.checkServedCertificate(ctx)
+}
+
+// checkStandby returns an error unless the load balancer listens, and HAProxy has a working server.
+// nginx reports none, but planGenerated has connected to one.
+func (r *run) checkStandby(ctx context.Context) error {
+	listens, err := inUse(r.at)
+	if err != nil {
+		return err
+	}
+	if !listens {
+		return fmt.Errorf("it does not listen at %s", r.at)
+	}
+	if r.target.HAProxy == nil || r.target.HAProxy.Runtime.Socket == "" {
+		return nil
+	}
+
+	api := r.target.HAProxy.Runtime
+	replies, err := cli.New(api.Socket, api.Timeout).Query(ctx, cli.ShowState(r.Name))
+	if err != nil {
+		return err
+	}
+	servers, err := cli.ParseServersState(replies[0])
+	works := func(s cli.ServerState) bool {
+		return s.Up() && !s.InMaint() && s.Weight > 0 && (s.HealthKnown() || !s.Watched())
+	}
+	if err == nil && !slices.ContainsFunc(servers, works) {
+		return fmt.Errorf("no server of backend %s passes its health check", r.Name)
+	}
+	return err
 }
 
 // url returns what clients use for a name, and where this host reaches it.

@@ -16,22 +16,25 @@ import (
 // frontend is a frontend of HAProxy that init has written.
 type frontend struct {
 	front
-	name          string
-	plain, tls    []netip.AddrPort
-	crtList       string // path of the file that has the certificate of each name
-	named         bool   // it routes by host names
-	mode          string
-	tcplog        bool // in the place of an inherited httplog
-	idleClose     bool // it has the option idle-close-on-response
-	passesHeaders bool // forwarding headers of all clients pass
-	legacy        bool // it has the form of version 0.5.0
-	span          span // in the main file
+	name       string
+	plain, tls []netip.AddrPort
+	crtList    string // path of the file that has the certificate of each name
+	named      bool   // it routes by host names
+	mode       string
+	passes     passing
+	tcplog     bool // in the place of an inherited httplog
+	idleClose  bool // it has the option idle-close-on-response
+	barePort   bool // it is for TCP or gRPC, and listens on all addresses although the user has named none
+	legacy     bool // it has the form of version 0.5.0
+	span       span // in the main file
 }
 
 const (
 	setHost = "set-var(txn.host)"
 	// idleClose keeps a reload from cutting clients that reuse their connection.
 	idleClose = "option idle-close-on-response"
+	// deleteHeaders also matches underscores, which many applications read as hyphens.
+	deleteHeaders = "http-request del-header '^(x.forwarded..*|forwarded|x.real.ip)$' -m reg"
 )
 
 // localBackend is the name of the backend for challenges and unknown names. No service can have it.
@@ -53,7 +56,7 @@ func (fe frontend) mark() string {
 	if fe.mode == modeGRPC {
 		return grpcMark
 	}
-	return markOf(fe.passesHeaders)
+	return markOf(fe.passes)
 }
 
 // text returns the section as init writes it, without edits of the user.
@@ -66,7 +69,7 @@ func (fe frontend) text() string {
 	line := func(format string, args ...any) { fmt.Fprintf(&b, "    "+format+"\n", args...) }
 	fmt.Fprintf(&b, "%s\nfrontend %s\n", fe.mark(), fe.name)
 	if fe.mode == modeTCP {
-		b.WriteString("    mode tcp\n" + bindLines(fe.plain, ""))
+		b.WriteString("    mode tcp\n" + fe.bindLines(fe.plain, ""))
 		if fe.tcplog {
 			line("option tcplog")
 		}
@@ -75,8 +78,8 @@ func (fe frontend) text() string {
 	}
 
 	b.WriteString("    mode http\n")
-	b.WriteString(bindLines(fe.plain, ""))
-	b.WriteString(bindLines(fe.tls, " ssl crt-list "+fe.crtList+" alpn h2,http/1.1"))
+	b.WriteString(fe.bindLines(fe.plain, ""))
+	b.WriteString(fe.bindLines(fe.tls, " ssl crt-list "+fe.crtList+" alpn h2,http/1.1"))
 	// bind needs no "proto h2": HAProxy recognises HTTP/2 by its first bytes.
 	if fe.mode == modeGRPC {
 		line("timeout client 1h") // for idle streams
@@ -96,15 +99,22 @@ func (fe frontend) text() string {
 		line("http-request return status 200 if { path %s }", healthPath)
 	}
 
-	// With passesHeaders, keep the client's forwarding headers, and append its address to
-	// X-Forwarded-For. Otherwise delete them, unless they come from a trusted proxy.
-	// Both patterns also match underscores, which many applications read as hyphens.
-	if fe.passesHeaders {
+	// X-Forwarded-Proto is saved and set again, because a pattern with an exception needs PCRE.
+	if fe.passes == passPrivate {
+		line("acl private_peer src %s", strings.Join(privateNetworks, " "))
+		line("http-request set-var(txn.claimed_proto) req.fhdr(x-forwarded-proto) unless private_peer")
+		line("%s unless private_peer", deleteHeaders)
+		line("http-request set-header X-Forwarded-Proto %%[var(txn.claimed_proto)] if { var(txn.claimed_proto) -m found }")
+	}
+
+	// If forwarding headers pass, append the address of the peer to X-Forwarded-For. Otherwise delete
+	// them, unless they come from a trusted proxy.
+	if fe.passes != passNone {
 		line("http-request del-header '^x([^-]forwarded.|.forwarded[^-])for$' -m reg")
 		// add-header would add a second line, and many applications read only the first.
 		line(`http-request set-header X-Forwarded-For "%%[req.fhdr(x-forwarded-for,-1)], %%[src]" if { req.hdr(x-forwarded-for) -m found }`)
 	} else {
-		line("http-request del-header '^(x.forwarded..*|forwarded|x.real.ip)$' -m reg%s", unlessTrusted)
+		line("%s%s", deleteHeaders, unlessTrusted)
 	}
 	// Set the headers that are missing. "option forwardfor" is not enough, because it may inherit
 	// another header name, or an exception.
@@ -144,9 +154,14 @@ backend %s
 `, mark, fe.localBackend(), challengePath, port, strings.Join(options, " "))
 }
 
-func bindLines(list []netip.AddrPort, options string) (lines string) {
+// bindLines returns a line for each address. For TCP and gRPC it spells 0.0.0.0 out, which records
+// that the user has asked for all addresses.
+func (fe frontend) bindLines(list []netip.AddrPort, options string) (lines string) {
 	for _, at := range list {
-		address := strings.TrimPrefix(fmt.Sprintf("%s:%d", at.Addr(), at.Port()), "0.0.0.0")
+		address := fmt.Sprintf("%s:%d", at.Addr(), at.Port())
+		if fe.mode == modeHTTP || fe.barePort {
+			address = strings.TrimPrefix(address, "0.0.0.0")
+		}
 		if len(list) > 1 && at.Addr() == netip.IPv6Unspecified() {
 			address += " v6only"
 		}
@@ -175,12 +190,18 @@ func (f facts) frontends(main change) (all []frontend) {
 
 		fe := f.readFrontend(s)
 		fe.span = span{head - 1, s.Lines[len(s.Lines)-1].Number}
-		fe.passesHeaders = sameLine(lines[head-1], passingMark)
-		if sameLine(lines[head-1], grpcMark) {
+		switch comment := lines[head-1]; {
+		case sameLine(comment, grpcMark):
 			fe.mode = modeGRPC
+		case sameLine(comment, passingMark) && s.Has("acl", "private_peer"):
+			fe.passes = passPrivate
+		case sameLine(comment, passingMark):
+			fe.passes = passAll
 		}
+		fe.barePort = fe.mode != modeHTTP && slices.ContainsFunc(s.Lines, bindsBarePort)
 		fe.legacy = !sameLine(lines[head-1], fe.mark())
 		if fe.legacy {
+			fe.passes = passAll
 			unedited := fe.fallback != "" && len(main.edits(fe.span, fe.text())) == 0
 			if !unedited {
 				continue
@@ -189,6 +210,11 @@ func (f facts) frontends(main change) (all []frontend) {
 		all = append(all, fe)
 	}
 	return all
+}
+
+// bindsBarePort reports whether a line is "bind :PORT", and names no interface either.
+func bindsBarePort(l conf.Line) bool {
+	return l.Is("bind") && len(l.Words) > 1 && strings.LastIndex(l.Words[1], ":") == 0 && !slices.Contains(l.Words, "interface")
 }
 
 // readFrontend is the reverse of frontend.text: it reads the settings back from a section, and the

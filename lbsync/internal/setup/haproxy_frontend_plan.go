@@ -29,13 +29,19 @@ func (h *haproxyPlanner) addFrontend() error {
 		return fmt.Errorf("haproxy has a backend %s already; choose another name with -name", h.Name)
 	}
 
-	// Without -host and -trusted-proxy, any frontend that sends the port to the backend is enough.
+	if fe, found := h.frontendWithBarePort(); found && !h.barePort() {
+		return h.setAddress(fe)
+	}
+
+	// Without -host and -trusted-proxy, any frontend that sends the port to the backend is enough,
+	// unless it must be converted.
+	old, exists := h.sharableFrontend()
+	converts := exists && old.passes == passAll
 	h.alreadyListens = h.onlyPort() && slices.ContainsFunc(sections, h.servesRequest)
-	if h.alreadyListens {
+	if h.alreadyListens && !converts {
 		return nil
 	}
 
-	old, exists := h.sharableFrontend()
 	h.alreadyListens = exists
 	if !exists {
 		if old, err = h.newFrontend(sections); err != nil {
@@ -55,18 +61,17 @@ func (h *haproxyPlanner) addFrontend() error {
 	}
 	h.front = next.front
 	h.tls = next.tls
-	if next.equal(old.front) {
+	if next.equal(old.front) && !converts {
 		return nil
 	}
 
 	if exists {
 		h.adaptFrontend(old, &next)
 	} else {
-		next.passesHeaders = next.mayPassHeaders()
 		next.idleClose = h.knowsLine(idleClose)
-	}
-	if next.passesHeaders {
-		h.warnOfPassingHeaders(h.Name)
+		if next.mode == modeHTTP {
+			next.passes = next.passing()
+		}
 	}
 	next.named = old.named || len(next.routes) > 0
 
@@ -82,19 +87,14 @@ func (h *haproxyPlanner) addFrontend() error {
 	return h.listCertificates(old, next)
 }
 
-// mayPassHeaders reports whether the frontend may hand the client's X-Forwarded-* headers on to the
-// service. Only an HTTP frontend without host names and trusted proxies may.
-func (fe frontend) mayPassHeaders() bool {
-	return fe.onlyPort() && fe.mode == modeHTTP
-}
-
 // adaptFrontend adapts the settings of an existing frontend to its new routes in next. It warns the
 // user if the service will get other headers than before.
 func (h *haproxyPlanner) adaptFrontend(old frontend, next *frontend) {
 	// Once a frontend replaces the client's headers, it always does.
-	next.passesHeaders = old.passesHeaders && next.mayPassHeaders()
-	stopsPassing := old.passesHeaders && !next.passesHeaders
-	if old.legacy || stopsPassing {
+	if old.passes != passNone {
+		next.passes = next.passing()
+	}
+	if next.passes != old.passes {
 		h.noteHeaders(old.fallback, next.front)
 	}
 
@@ -139,10 +139,47 @@ func (h *haproxyPlanner) sharableFrontend() (frontend, bool) {
 	return frontend{}, false
 }
 
+// addressChoices describes the values of -listen for TCP and gRPC.
+func addressChoices(port uint16) string {
+	return fmt.Sprintf("-listen IP:%d with a private or floating address, or -listen 0.0.0.0:%[1]d for all addresses", port)
+}
+
+// frontendWithBarePort returns the frontend that a version up to 0.10.0 has written for the backend
+// and the port of the request, without an address.
+func (h *haproxyPlanner) frontendWithBarePort() (frontend, bool) {
+	all := netip.AddrPortFrom(netip.IPv4Unspecified(), h.at.Port())
+	for _, fe := range h.frontends(h.main) {
+		if fe.barePort && fe.fallback == h.Name && slices.Contains(fe.plain, all) {
+			return fe, true
+		}
+	}
+	return frontend{}, false
+}
+
+// setAddress gives a frontend with a bare port the address of the request. With 0.0.0.0, it keeps
+// all its addresses, and so its clients on IPv6.
+func (h *haproxyPlanner) setAddress(old frontend) error {
+	h.alreadyListens = true
+	next := old
+	if !slices.Contains(old.plain, h.at) || !h.at.Addr().IsUnspecified() {
+		replaced := func(at netip.AddrPort) bool {
+			return at == h.at || (at.Addr().IsUnspecified() && at.Port() == h.at.Port())
+		}
+		next.plain = append(slices.DeleteFunc(slices.Clone(old.plain), replaced), h.at)
+		h.note("%s no longer accepts connections on other addresses than %s.", h.Name, h.at)
+	}
+	next.barePort = false
+	return h.main.merge(old.span, old.text(), next.text())
+}
+
 // newFrontend returns a frontend for the requested address, with a free name and no routes. It
 // fails if another section has the port.
 func (h *haproxyPlanner) newFrontend(sections []conf.Section) (frontend, error) {
 	fe := frontend{plain: h.addresses(), mode: h.backendMode, tcplog: h.mainDefaults().Has("option", "httplog")}
+	if fe.mode != modeHTTP && h.barePort() {
+		return fe, fmt.Errorf("-listen %s would open %s to each network of this host; use %s",
+			h.Listen, h.Service, addressChoices(h.at.Port()))
+	}
 	if s, ok := sectionBinding(sections, fe.plain); ok {
 		return fe, fmt.Errorf("%s %s of haproxy uses port %d already, and init cannot extend it; "+
 			"add the service there by hand, or choose another -listen", s.Kind, s.Name, h.at.Port())

@@ -41,3 +41,14 @@ func TestEditedLocalBackend(t *testing.T) {
 	h.has(h.apply(Request{Service: "api", Remove: true}), "Left backend http-80:local")
 	h.has(h.files[mainFile], "no-check\n"+mine)
 }
+
+func TestTCPNeedsAddress(t *testing.T) {
+	t.Parallel()
+	for _, mode := range []string{modeTCP, modeGRPC} {
+		h := history{t, "haproxy", files{mainFile: debianMain}}
+		h.refuses(Request{Mode: mode}, "-listen 0.0.0.0:80 for all addresses")
+		h.apply(Request{Mode: mode, Listen: "10.0.0.5:80"})
+		h.refuses(Request{Listen: ":81"}, "-listen :81 would open web") // the backend has the mode
+		h.leaks()
+	}
+}

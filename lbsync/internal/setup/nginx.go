@@ -119,7 +119,6 @@ func planNginx(ctx context.Context, f facts, dump func(context.Context, time.Dur
 		return nil, err
 	}
 	p.allowLongNames(f, all, siteDir)
-	p.warnOfBypasses(f.sites(all))
 	return p, p.checkIncluded(slices.Concat(files, arguments(all, "include")), mainPath)
 }
 

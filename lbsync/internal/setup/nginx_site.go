@@ -18,24 +18,41 @@ type site struct {
 	route
 	inherited
 	buffering
-	file          change
-	plain, tls    []netip.AddrPort
-	trusted       []string
-	http2         http2Form
-	certbot       uint16 // port for challenges
-	passesHeaders bool   // forwarding headers of all clients pass
-	jumpsEarly    bool   // its streams skip `location /`, as in versions 0.6.0 and 0.7.0
-	legacy        bool   // it has the form of version 0.5.0
+	file        change
+	plain, tls  []netip.AddrPort
+	trusted     []string
+	http2       http2Form
+	certbot     uint16 // port for challenges
+	passes      passing
+	layout      layout
+	userHeaders []string // those of claimedHeaders that the user sets, in the place of init
+	bypass      bypass   // zero if all requests meet the user's rules
+	legacy      bool     // it has the form of version 0.5.0
 }
 
 // claimedHeaders are removed unless a trusted proxy sends them. nginx cannot remove by a pattern.
 var claimedHeaders = []string{"Forwarded", "X-Real-IP", "X-Forwarded-Host", "X-Forwarded-Port", "X-Forwarded-Prefix",
 	"X-Forwarded-Protocol", "X-Forwarded-Scheme", "X-Forwarded-Ssl"}
 
-// trustVariable returns the variable of nginx that is 1 for requests from a trusted proxy. Each
-// site has its own name for it, because geo defines a variable for all sites.
-func (s site) trustVariable() string {
-	return fmt.Sprintf("$lbsync_trusted_%08x", crc32.ChecksumIEEE([]byte(filepath.Base(s.file.path))))
+// trustVariable returns the variable of nginx that is 1 for requests from a trusted proxy.
+func (s site) trustVariable() string { return s.geoVariable("trusted") }
+
+// privateVariable returns the variable that is 1 for requests from privateNetworks.
+func (s site) privateVariable() string { return s.geoVariable("private") }
+
+// geoVariable returns a name that no other site has, because geo defines a variable for all sites.
+func (s site) geoVariable(name string) string {
+	return fmt.Sprintf("$lbsync_%s_%08x", name, crc32.ChecksumIEEE([]byte(filepath.Base(s.file.path))))
+}
+
+// geo returns a block that sets a variable to 1 for connections from the networks. By default, it
+// tests $remote_addr. If the realip module may have taken that from a header, it tests the address
+// of the real peer instead.
+func (s site) geo(variable string, networks []string) string {
+	if s.realIP {
+		variable = peerVariable + " " + variable
+	}
+	return fmt.Sprintf("geo %s {\n    %s 1;\n}\n", variable, strings.Join(networks, " 1;\n    "))
 }
 
 // text returns the file as init writes it, without edits of the user.
@@ -46,17 +63,13 @@ func (s site) text() string {
 
 	var b strings.Builder
 	line := func(format string, args ...any) { fmt.Fprintf(&b, "    "+format+"\n", args...) }
-	b.WriteString(markOf(s.passesHeaders) + "\n")
+	b.WriteString(markOf(s.passes) + "\n")
 
-	// The geo block sets a variable to 1 for connections from trusted proxies. By default, it tests
-	// $remote_addr. If the realip module may have taken that from a header, test the address of the
-	// real peer instead.
 	if len(s.trusted) > 0 {
-		variables := s.trustVariable()
-		if s.realIP {
-			variables = peerVariable + " " + variables
-		}
-		fmt.Fprintf(&b, "geo %s {\n    %s 1;\n}\n", variables, strings.Join(s.trusted, " 1;\n    "))
+		b.WriteString(s.geo(s.trustVariable(), s.trusted))
+	}
+	if s.passes == passPrivate {
+		b.WriteString(s.geo(s.privateVariable(), privateNetworks))
 	}
 
 	options := " ssl"
@@ -88,8 +101,6 @@ func (s site) text() string {
 	if s.backend == "" {
 		line("location / { return 404; }")
 	} else {
-		s.writeHeaders(line)
-		s.writeProxy(line)
 		s.writeLocations(line)
 	}
 	return b.String() + "}\n"
@@ -99,13 +110,20 @@ func (s site) text() string {
 // request are replaced or removed, unless the site lets them pass, or they come from a trusted
 // proxy.
 func (s site) writeHeaders(line func(string, ...any)) {
-	if s.passesHeaders {
+	// Keep "set" and "if" on one line. A later init that stops trusting the header must then replace
+	// this line, and refuses if the user has edited it. An edited "if" on a line of its own would
+	// stay, and still accept the header.
+	const passProto = "set $lbsync_proto $scheme; if ($http_x_forwarded_proto) { set $lbsync_proto $http_x_forwarded_proto; }"
+	var trust string // the variable that is 1 if claimedHeaders pass
+	switch s.passes {
+	case passAll:
 		line("set $lbsync_for $proxy_add_x_forwarded_for;")
-		// Keep both statements on one line. A later init that stops trusting the header must then
-		// replace this line, and refuses if the user has edited it. An edited "if" on a line of its
-		// own would stay, and still accept the header.
-		line("set $lbsync_proto $scheme; if ($http_x_forwarded_proto) { set $lbsync_proto $http_x_forwarded_proto; }")
-	} else {
+		line(passProto)
+	case passPrivate:
+		trust = s.privateVariable()
+		line("set $lbsync_for $remote_addr; if (%s) { set $lbsync_for $proxy_add_x_forwarded_for; }", trust)
+		line(passProto)
+	case passNone:
 		line("set $lbsync_for $remote_addr;")
 		line("set $lbsync_proto $scheme;")
 	}
@@ -113,8 +131,9 @@ func (s site) writeHeaders(line func(string, ...any)) {
 	// Take the value of the request if the proxy is trusted and the header is not empty. nginx has
 	// no "and", so both are joined into one text for the test.
 	if len(s.trusted) > 0 {
+		trust = s.trustVariable()
 		for _, name := range []string{"for", "proto"} {
-			line(`set $lbsync_claim "%s:$http_x_forwarded_%s";`, s.trustVariable(), name)
+			line(`set $lbsync_claim "%s:$http_x_forwarded_%s";`, trust, name)
 			line(`if ($lbsync_claim ~ "^1:(?<lbsync_value>.+)") { set $lbsync_%s $lbsync_value; }`, name)
 		}
 	}
@@ -123,7 +142,7 @@ func (s site) writeHeaders(line func(string, ...any)) {
 	line("proxy_set_header X-Forwarded-For $lbsync_for;")
 	line("proxy_set_header X-Forwarded-Proto $lbsync_proto;")
 	s.removeUnderscores(line, "X-Forwarded-For", "X-Forwarded-Proto")
-	if s.passesHeaders {
+	if s.passes == passAll {
 		return
 	}
 
@@ -131,14 +150,40 @@ func (s site) writeHeaders(line func(string, ...any)) {
 	s.removeUnderscores(line, claimedHeaders...)
 	for _, header := range claimedHeaders {
 		value := `""`
-		if len(s.trusted) > 0 {
+		if trust != "" {
 			name := strings.ToLower(strings.ReplaceAll(header, "-", "_"))
 			value = "$lbsync_" + name
-			line(`set %s ""; if (%s) { set %[1]s $http_%[3]s; }`, value, s.trustVariable(), name)
+			line(`set %s ""; if (%s) { set %[1]s $http_%[3]s; }`, value, trust, name)
 		}
-		line("proxy_set_header %s %s;", header, value)
+		if !slices.Contains(s.userHeaders, header) { // nginx would send both values
+			line("proxy_set_header %s %s;", header, value)
+		}
 	}
 }
+
+// findUserHeaders returns those of claimedHeaders for which the server block has a line of the user,
+// and none of init. Only a line for all requests counts.
+func (s site) findUserHeaders(server []directive) (headers []string) {
+	lines := server
+	if s.layout == oneLocation {
+		lines = rootLocation(server)
+	}
+	ofInit := func(value string) bool { return isOwnVariable(value) || (value == "" && s.passes == passNone) }
+	for _, header := range claimedHeaders {
+		var values []string
+		for _, d := range lines {
+			if len(d.words) == 3 && d.words[0] == setHeader && strings.EqualFold(d.words[1], header) {
+				values = append(values, d.words[2])
+			}
+		}
+		if len(values) > 0 && !slices.ContainsFunc(values, ofInit) {
+			headers = append(headers, header)
+		}
+	}
+	return headers
+}
+
+func isOwnVariable(word string) bool { return strings.HasPrefix(word, "$lbsync_") }
 
 // writeProxy writes the settings for all requests to the upstream.
 func (s site) writeProxy(line func(string, ...any)) {
@@ -152,6 +197,9 @@ func (s site) writeProxy(line func(string, ...any)) {
 	line("proxy_next_upstream_tries 3;")
 	if s.largeHeaders {
 		line(largeHeadersLine)
+	}
+	if s.pings { // last, where the manual's conversion puts it
+		line(pingsLine)
 	}
 }
 
@@ -177,7 +225,13 @@ func (f facts) sites(all []directive) (found []site) {
 		if err != nil || !strings.HasPrefix(string(file.old), mark) {
 			continue
 		}
-		if s := f.readSite(file, server); !s.legacy || len(s.edits()) == 0 {
+		s := f.readSite(file, server)
+		if !s.legacy {
+			block := withIncludes(server.block, all)
+			s.userHeaders = s.findUserHeaders(block)
+			s.bypass = s.findBypass(block)
+		}
+		if !s.legacy || len(s.edits()) == 0 {
 			found = append(found, s)
 		}
 	}
@@ -196,8 +250,17 @@ func firstArgument(list []directive, name string) string {
 // server block. The comment in the first line shows which form the site has.
 func (f facts) readSite(file change, server directive) site {
 	firstLine := file.lines()[0]
-	s := site{file: file, certbot: f.certbotPort, passesHeaders: sameLine(firstLine, passingMark)}
-	s.legacy = !sameLine(firstLine, markOf(s.passesHeaders))
+	all, _ := parseNginx(string(file.old))
+	s := site{file: file, certbot: f.certbotPort}
+	s.legacy = !sameLine(firstLine, frontMark) && !sameLine(firstLine, passingMark)
+	switch {
+	case sameLine(firstLine, frontMark):
+		s.passes = passNone
+	case strings.Contains(string(file.old), "$lbsync_private_"): // the file may have been renamed
+		s.passes = passPrivate
+	default:
+		s.passes = passAll
+	}
 	s.host = firstArgument(server.block, "server_name")
 	s.cert = keyPair{
 		chain: firstArgument(server.block, "ssl_certificate"),
@@ -223,10 +286,9 @@ func (f facts) readSite(file change, server directive) site {
 		}
 	}
 
-	all, _ := parseNginx(string(file.old))
 	s.inherited = writtenFor(all)
 	s.buffering = bufferingOf(file)
-	s.jumpsEarly = !slices.Contains(arguments(all, "set"), streamVariable)
+	s.layout = layoutOf(server)
 
 	// The trusted networks are the lines "NETWORK 1;" in the geo block, outside the server block.
 	for _, geo := range findAll(all, "geo") {

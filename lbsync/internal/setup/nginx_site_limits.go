@@ -14,17 +14,24 @@ import (
 // This file lifts the limits of nginx that ordinary applications meet. An existing site keeps its
 // lines, and nginx rejects a setting that appears twice, so settings of the user come first.
 
-const largeHeadersLine = "proxy_buffer_size 16k; proxy_buffers 4 16k; # for large response headers"
+const (
+	largeHeadersLine = "proxy_buffer_size 16k; proxy_buffers 4 16k; # for large response headers"
+	// pingsLine is little above nginx's default of 60 s, because requests to a frozen host wait as long.
+	pingsLine = "proxy_read_timeout 70s; # for WebSockets with a ping each minute"
+)
 
-// buffering says whether a site has the lines for server-sent events, and that for large headers.
-// Sites of 0.6.0 have neither.
-type buffering struct{ events, largeHeaders bool }
+// buffering says which optional lines a site has. Sites of 0.6.0 have none.
+type buffering struct {
+	largeHeaders, pings bool
+	events              bool // a location for server-sent events, as up to version 0.10.0
+}
 
 func bufferingOf(file change) buffering {
 	_, events := file.find(eventsLine)
 	_, earlyEvents := file.find(earlyEventsLine)
 	_, largeHeaders := file.find(largeHeadersLine)
-	return buffering{events: events || earlyEvents, largeHeaders: largeHeaders}
+	_, pings := file.find(pingsLine)
+	return buffering{events: events || earlyEvents, largeHeaders: largeHeaders, pings: pings}
 }
 
 // bufferingFor returns the lines of a new site that contradict no setting that it inherits.
@@ -37,7 +44,7 @@ func bufferingFor(all []directive) buffering {
 		return slices.ContainsFunc(general, func(d directive) bool { return slices.Contains(names, d.words[0]) })
 	}
 	return buffering{
-		events:       !sets("proxy_buffering", "proxy_cache", "limit_rate"),
+		pings:        !sets("proxy_read_timeout"),
 		largeHeaders: !sets("proxy_buffer_size", "proxy_buffers", "proxy_busy_buffers_size", "proxy_temp_file_write_size"),
 	}
 }

@@ -107,12 +107,16 @@ func (n *sitePlanner) usableAddresses(list []netip.AddrPort) []netip.AddrPort {
 
 // add plans the sites that the request lacks.
 func (n *sitePlanner) add() (err error) {
+	// A site that passes forwarding headers is always planned again. That converts one of an earlier
+	// version.
+	passes := slices.ContainsFunc(n.own, func(s site) bool { return s.backend == n.Name && s.passes != passNone })
+
 	// Without -host and -trusted-proxy, any site of the user that sends the port to the upstream is
 	// enough.
 	servedByUser := n.onlyPort() && slices.ContainsFunc(n.others, func(s directive) bool {
 		return slices.Contains(addresses(s), n.at) && proxiesTo(s.block, n.Name)
 	})
-	if servedByUser {
+	if servedByUser && !passes {
 		n.alreadyListens = true
 		return nil
 	}
@@ -127,7 +131,7 @@ func (n *sitePlanner) add() (err error) {
 
 	// Stop if the routes are unchanged. But a request with -host or -trusted-proxy continues even
 	// then, because repeating it adapts the sites to changed settings of nginx.
-	if n.front.equal(n.old) && n.onlyPort() {
+	if n.front.equal(n.old) && n.onlyPort() && !passes {
 		return nil
 	}
 
@@ -289,7 +293,7 @@ func (n *sitePlanner) planFiles(next front) error {
 
 		i := slices.IndexFunc(unmatched, func(o site) bool { return o.host == s.host && o.backend == s.backend })
 		if i < 0 {
-			s.passesHeaders = next.onlyPort() // without names and trusted proxies, forwarding headers pass
+			s.passes = next.passing()
 			if err := n.create(s); err != nil {
 				return err
 			}
@@ -319,27 +323,35 @@ func (n *sitePlanner) planFiles(next front) error {
 }
 
 // create plans a new site. If its service has got these requests through the site for all names, it
-// gets the edits of that site, because they may be access rules.
+// gets the edits of that site, because they may be access rules. It also gets its locations for
+// streams, so that these keep working.
 func (n *sitePlanner) create(s site) error {
 	taken := func(stem string) bool { return n.exists(stem + ".conf") }
 	s.file.path = freeName(filepath.Join(n.dir, n.stem(s.route)), taken) + ".conf"
 
 	text := s.text()
 	i := slices.IndexFunc(n.own, func(o site) bool { return o.host == "" && o.backend == s.backend })
-	if i >= 0 && len(n.own[i].edits()) > 0 {
-		edited := n.own[i].file
-		s.buffering = n.own[i].buffering   // the edits may have these settings
-		s.jumpsEarly = n.own[i].jumpsEarly // or the merge would move edits out of `location /`
-		if err := edited.merge(edited.whole(), n.own[i].text(), s.text()); err != nil {
+	if i >= 0 && !n.own[i].legacy {
+		catchAll := n.own[i]
+		if err := catchAll.checkExtensible(); err != nil {
 			return err
 		}
-		text = string(edited.next)
-		n.note("%s has a copy of your edits in %s.", s.file.path, edited.path)
+		s.keepForm(catchAll)
+		edited := len(catchAll.edits()) > 0
+		if s.layout == earlyJumps && !edited {
+			s.layout = lateJumps // so that later access rules apply to streams
+		}
+		text = s.text()
+		if edited {
+			file := catchAll.file
+			if err := file.merge(file.whole(), catchAll.text(), text); err != nil {
+				return err
+			}
+			text = string(file.next)
+			n.note("%s has a copy of your edits in %s.", s.file.path, file.path)
+		}
 	}
 
-	if s.passesHeaders {
-		n.warnOfPassingHeaders(s.backend)
-	}
 	s.file.add(text)
 	n.balancer = append(n.balancer, s.file)
 	return nil
@@ -351,13 +363,15 @@ func (n *sitePlanner) update(old, s site, next front) error {
 	s.file = old.file
 	s.plain = old.plain
 	if !old.legacy { // a legacy site is one of version 0.5.0
-		s.buffering = old.buffering
-		s.jumpsEarly = old.jumpsEarly
+		s.keepForm(old)
 	}
 
 	// A site stops handing the client's forwarding headers on when a host name or a trusted proxy
 	// is added to the port. A removal leaves the headers as they are.
-	s.passesHeaders = old.passesHeaders && (next.onlyPort() || n.Remove)
+	s.passes = old.passes
+	if old.passes != passNone && !n.Remove {
+		s.passes = next.passing()
+	}
 
 	isCatchAll := s.host == ""
 	if isCatchAll && old.secure() && n.catchAllKeeps(old.cert, next) {
@@ -373,6 +387,14 @@ func (n *sitePlanner) update(old, s site, next front) error {
 		s.http2 = old.http2
 	}
 	return n.rewriteSite(old, s, next)
+}
+
+// keepForm takes from another site what a merge with its file must not change. The user's edits may
+// have the settings of optional lines, and another layout would move edits out of `location /`.
+func (s *site) keepForm(old site) {
+	s.buffering = old.buffering
+	s.layout = old.layout
+	s.userHeaders = old.userHeaders
 }
 
 // catchAllKeeps reports whether the site for all other host names keeps its certificate. init gives
@@ -394,8 +416,11 @@ func (n *sitePlanner) rewriteSite(old, s site, next front) error {
 		return nil // a removal does not convert a site of version 0.5.0
 	}
 
-	stopsPassing := old.passesHeaders && !s.passesHeaders
-	if old.legacy || stopsPassing {
+	if err := old.checkExtensible(); err != nil && !n.Remove {
+		return err
+	}
+
+	if s.passes != old.passes {
 		n.noteHeaders(old.backend, next)
 	}
 	if old.legacy { // such a site counts as one of init only without edits

@@ -11,6 +11,6 @@ func TestEditedSite(t *testing.T) {
 	h.apply(shop)
 	h.apply(Request{Service: "api", TrustedProxies: []string{"::1"}})
 	h.has(h.apply(Request{Remove: true}), "Left "+path, "root /srv;")
-	h.has(h.files[path], mine+"    location / {", "$lbsync_stream;\n        if ($lbsync_proto", "::1/128 1;\n}\nserver {")
+	h.has(h.files[path], mine+"    location / {", "location / {\n        if ($lbsync_proto", "::1/128 1;\n}\nserver {")
 	h.has(h.files[ownFile], `upstream "web"`)
 }

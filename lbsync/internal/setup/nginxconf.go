@@ -2,6 +2,7 @@ package setup
 
 import (
 	"net/netip"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
@@ -81,6 +82,24 @@ func arguments(list []directive, name string) (all []string) {
 		all = append(all, d.words[1:]...)
 	}
 	return all
+}
+
+// withIncludes returns directives with the content of the included files in the place of each
+// include, at any depth. all is the parsed output of "nginx -T".
+func withIncludes(list, all []directive) (expanded []directive) {
+	for _, d := range list {
+		if d.words[0] != "include" {
+			d.block = withIncludes(d.block, all)
+			expanded = append(expanded, d)
+			continue
+		}
+		for _, other := range all {
+			if includes(d.words[1:], filepath.Dir(all[0].file), filepath.Clean(other.file)) {
+				expanded = append(expanded, withIncludes([]directive{other}, all)...)
+			}
+		}
+	}
+	return expanded
 }
 
 // addresses returns the TCP addresses of a server block. Without a listen directive, and without an

@@ -28,6 +28,7 @@ type facts struct {
 
 	tlsPort, certbotPort uint16
 	// knowsLine reports whether the installed HAProxy accepts a line of a frontend or backend.
+	// After "global\n", the line is one of that section.
 	knowsLine func(line string) bool
 }
 
@@ -43,7 +44,7 @@ func (f facts) exists(path string) bool {
 
 // addresses returns where a new frontend or site listens. A port alone means both families.
 func (f facts) addresses() []netip.AddrPort {
-	if f.ipv6 && strings.HasPrefix(f.Listen, ":") {
+	if f.ipv6 && f.barePort() {
 		return []netip.AddrPort{f.at, netip.AddrPortFrom(netip.IPv6Unspecified(), f.at.Port())}
 	}
 	return []netip.AddrPort{f.at}
@@ -97,13 +98,6 @@ func (p *plan) note(format string, args ...any) {
 
 func (p *plan) warn(format string, args ...any) {
 	p.warnings = append(p.warnings, fmt.Sprintf(format, args...))
-}
-
-// warnOfPassingHeaders is for a new frontend or site that passes the forwarding headers of clients.
-func (p *plan) warnOfPassingHeaders(backend string) {
-	p.warn("%s gets X-Forwarded-For and other forwarding headers from clients, which can forge them. "+
-		"To remove these, repeat the command with -trusted-proxy CIDR: "+
-		"the network of a proxy in front, or 127.0.0.1 if there is none", backend)
 }
 
 // targetSpec describes a target that the configuration may lack.

@@ -69,6 +69,20 @@ func (f files) with(more files) files {
 	return all
 }
 
+// asHost returns the files as a root directory, and as "nginx -T" prints them.
+func (f files) asHost() (fstest.MapFS, string) {
+	disk, dump := fstest.MapFS{}, ""
+	for _, path := range slices.Sorted(maps.Keys(f)) {
+		disk[inFS(path)] = &fstest.MapFile{Data: []byte(f[path])}
+		if text := fmt.Sprintf("# configuration file %s:\n%s\n", path, f[path]); path == nginxMain {
+			dump = text + dump
+		} else if strings.HasPrefix(path, "/etc/nginx/") {
+			dump += text
+		}
+	}
+	return disk, dump
+}
+
 var shop = Request{Hosts: []string{"shop.test"}, Cert: "/etc/ssl/shop.pem"}
 
 type planCase struct {
@@ -94,15 +108,7 @@ func (c planCase) plan(t *testing.T, have files) (*plan, error) {
 	if err := r.Check(); err != nil {
 		t.Fatal(err)
 	}
-	disk, dump := fstest.MapFS{}, ""
-	for _, path := range slices.Sorted(maps.Keys(have)) {
-		disk[inFS(path)] = &fstest.MapFile{Data: []byte(have[path])}
-		if text := fmt.Sprintf("# configuration file %s:\n%s\n", path, have[path]); path == nginxMain {
-			dump = text + dump
-		} else if strings.HasPrefix(path, "/etc/nginx/") {
-			dump += text
-		}
-	}
+	disk, dump := have.asHost()
 	f := facts{Request: r, files: disk, unit: parseUnit(r.Unit, c.unit), ipv6: !c.noIPv6, cert: keyPair{r.Cert, r.Cert}, tlsPort: httpsPort, certbotPort: certbotPort}
 	f.http2 = http2FormOf(c.version)
 	f.knowsLine = func(line string) bool { return c.unknown == "" || !strings.Contains(line, c.unknown) }

@@ -165,6 +165,9 @@ func (r *Request) checkNames() error {
 // frontend or site that passes the port to the backend fulfills it.
 func (r *Request) onlyPort() bool { return len(r.Hosts)+len(r.TrustedProxies) == 0 }
 
+// barePort reports whether -listen has no address.
+func (r *Request) barePort() bool { return strings.HasPrefix(r.Listen, ":") }
+
 // selects reports whether a removal applies to a frontend or site with these addresses.
 func (r *Request) selects(list []netip.AddrPort) bool {
 	return r.Listen == "" || slices.Contains(list, r.at)

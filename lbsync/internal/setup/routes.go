@@ -14,7 +14,7 @@ import (
 const (
 	// frontMark precedes a frontend or site. Later runs find it by this line.
 	frontMark = mark + " Later runs keep your edits."
-	// passingMark replaces frontMark where the forwarding headers of all clients pass.
+	// passingMark replaces frontMark where forwarding headers pass without a trusted proxy.
 	passingMark = mark + " Forwarding headers pass. Later runs keep your edits."
 	// grpcMark replaces frontMark for gRPC. The lines of such a frontend could also be edits of one
 	// for HTTP.
@@ -26,6 +26,22 @@ const (
 	certbotPort = 402
 	// healthPath answers the probes of a trusted proxy, which have no host name.
 	healthPath = "/lbsync-health"
+)
+
+// privateNetworks have the peers whose forwarding headers pass on a port without names and trusted
+// proxies. The balancer of a cloud has such an address, and a client from the internet has none.
+var privateNetworks = []string{"10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "100.64.0.0/10",
+	"169.254.0.0/16", "127.0.0.0/8", "fc00::/7", "fe80::/10", "::1"}
+
+// passing says whose forwarding headers reach the service, apart from those of trusted proxies.
+type passing int
+
+const (
+	passNone passing = iota
+	// passPrivate lets other peers keep only X-Forwarded-Proto. Without it, a service behind a CDN
+	// would redirect to HTTPS for ever.
+	passPrivate
+	passAll // as versions up to 0.10.0 wrote it
 )
 
 // front is what init has set up on one port. It is read from the configuration of the load balancer,
@@ -48,13 +64,18 @@ func (f front) secure() bool { return slices.ContainsFunc(f.routes, route.secure
 
 func (f front) empty() bool { return len(f.routes) == 0 && f.fallback == "" }
 
-// onlyPort reports whether the port has neither names nor trusted proxies. A new one then passes
-// forwarding headers: it has no HTTPS, so a proxy before it may end TLS.
-func (f front) onlyPort() bool { return len(f.routes)+len(f.trusted) == 0 }
+// passing returns whose forwarding headers pass on a new port with these routes. Without names and
+// trusted proxies it has no HTTPS, so a proxy before it may end TLS.
+func (f front) passing() passing {
+	if len(f.routes)+len(f.trusted) == 0 {
+		return passPrivate
+	}
+	return passNone
+}
 
 // markOf returns the first line of a frontend or site.
-func markOf(passing bool) string {
-	if passing {
+func markOf(passes passing) string {
+	if passes != passNone {
 		return passingMark
 	}
 	return frontMark

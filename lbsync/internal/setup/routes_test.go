@@ -24,11 +24,7 @@ func (h history) apply(r Request) string {
 	if err != nil {
 		h.Fatal(err)
 	}
-	for _, c := range p.changes() {
-		if h.files[c.path] = string(c.next); c.next == nil {
-			delete(h.files, c.path)
-		}
-	}
+	h.write(p)
 	if h.kind == "nginx" && !r.Remove {
 		h.files[p.generated.path] = "# gossip-lbsync\n"
 		for _, u := range p.target.Nginx.Upstreams {
@@ -36,6 +32,14 @@ func (h history) apply(r Request) string {
 		}
 	}
 	return strings.Join(p.notes, "\n")
+}
+
+func (h history) write(p *plan) {
+	for _, c := range p.changes() {
+		if h.files[c.path] = string(c.next); c.next == nil {
+			delete(h.files, c.path)
+		}
+	}
 }
 
 func (h history) has(text string, parts ...string) {
@@ -60,8 +64,8 @@ func TestPassingHeadersEnds(t *testing.T) {
 	t.Parallel()
 	const siteFile = "/etc/nginx/conf.d/zz-web-80.conf"
 	for kind, c := range map[string]struct{ path, passing, protection string }{
-		"haproxy": {mainFile, "req.fhdr(x-forwarded-for,-1)", "|x.real.ip"},
-		"nginx":   {siteFile, "if ($http_x_forwarded_proto)", "proxy_set_header X-Real-IP"},
+		"haproxy": {mainFile, "req.fhdr(x-forwarded-for,-1)", "x.real.ip)$' -m reg"},
+		"nginx":   {siteFile, "if ($http_x_forwarded_proto)", "set $lbsync_for $remote_addr;\n"},
 	} {
 		for _, r := range []Request{api, shop, {TrustedProxies: []string{"::1"}}} {
 			h := history{t, kind, files{mainFile: debianMain, nginxMain: "http { include conf.d/*.conf; }"}}
@@ -81,7 +85,7 @@ func TestPassingHeadersEnds(t *testing.T) {
 			}
 			h.apply(Request{})
 			h.has(h.files[c.path], frontMark, c.protection)
-			if strings.Contains(h.files[c.path], c.passing) {
+			if strings.Contains(h.files[c.path], c.passing) || strings.Contains(h.files[c.path], "private") {
 				t.Errorf("headers still pass after %+v:\n%s", r, h.files[c.path])
 			}
 		}

@@ -156,8 +156,24 @@ func inUse(at netip.AddrPort) (bool, error) {
 			_ = conn.Close()
 		}
 		return err == nil, nil
+	case errors.Is(err, errno.AddrNotAvailable):
+		return false, fmt.Errorf("this host lacks the address %s; choose another -listen, "+
+			"or for a floating address, set ip_nonlocal_bind = 1 with sysctl", at.Addr())
 	}
 	return false, fmt.Errorf("%w; choose another -listen", err)
+}
+
+// hasAddress reports whether a connection to an address stays on this host. A standby lacks its
+// floating address.
+func hasAddress(addr netip.Addr) bool {
+	own, err := net.InterfaceAddrs()
+	if err != nil || addr.IsUnspecified() || addr.IsLoopback() {
+		return true
+	}
+	return slices.ContainsFunc(own, func(a net.Addr) bool {
+		network, ok := a.(*net.IPNet)
+		return ok && network.IP.Equal(addr.AsSlice())
+	})
 }
 
 // hasIPv6 reports whether IPv6 is on. The host may get its public address later.

@@ -14,7 +14,7 @@ const earlierSiteMark = mark + " You may edit this file."
 
 func (fe frontend) earlierText() string {
 	return fmt.Sprintf("%s\nfrontend %s\n    mode http\n%s    default_backend %s\n",
-		mark, fe.name, bindLines(fe.plain, ""), fe.fallback)
+		mark, fe.name, fe.bindLines(fe.plain, ""), fe.fallback)
 }
 
 func (s site) earlierText() string {
@@ -70,9 +70,14 @@ func earlierServiceBlock(name string) string {
 `, name)
 }
 
-// noteHeaders warns that the service of an extended frontend or site gets other headers than before.
+// noteHeaders warns that the service of a frontend or site gets other headers than before.
 func (p *plan) noteHeaders(backend string, next front) {
 	const changed = "%s now gets X-Forwarded-For and X-Forwarded-Proto from the load balancer"
+	if next.passing() == passPrivate {
+		p.note("%s now gets forwarding headers only from private addresses, apart from X-Forwarded-Proto. "+
+			"If a proxy with public addresses is in front of this host, repeat the command with -trusted-proxy CIDR.", backend)
+		return
+	}
 	if len(next.trusted) > 0 {
 		p.note(changed+", unless a trusted proxy sends them.", backend)
 		return

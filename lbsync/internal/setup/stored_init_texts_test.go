@@ -13,7 +13,7 @@ func TestBlocksWithShortTimeout(t *testing.T) {
 	for defaults, timeout := range map[string]string{"": "300ms", " default-server ssl\n": "2s"} {
 		for mode, drain := range map[string]string{modeHTTP: "  drain { timeout = \"55s\" }\n", modeTCP: ""} {
 			h := history{t, "haproxy", files{mainFile: debianMain + defaults}}
-			h.apply(Request{Mode: mode})
+			h.apply(Request{Mode: mode, Listen: anywhere})
 			h.edit(ownFile, "\"200ms\" }\n"+drain+"}", "\"200ms\" }\n}")
 			h.edit(ownFile, `connect_timeout = "2s"`, `connect_timeout = "`+timeout+`"`)
 			h.edit(ownFile, "retries 3", "retries 20")
@@ -37,9 +37,10 @@ func TestEarlierFrontend(t *testing.T) {
 	block := earlierBackendBlock(Request{Name: "web", Service: "web"}, []string{"default-server port 0"})
 	start := setUpByHand.with(files{mainFile: written, ownFile: strings.Replace(byHand, "  backend \"web\" { service = \"web\" }\n", block, 1)})
 	h := history{t, "haproxy", maps.Clone(start)}
-	if h.apply(Request{}); !maps.Equal(h.files, start) {
-		t.Errorf("the old command changes the files: %q", h.files)
-	}
+	h.has(h.apply(Request{}), "only from private addresses")
+	h.has(h.files[mainFile], "unless private_peer")
+
+	h.files = maps.Clone(start)
 	h.has(h.apply(shop), "web now gets X-Forwarded-For")
 	h.has(h.files[ownFile], "timeout tunnel 1h")
 	h.apply(api)
@@ -67,8 +68,10 @@ func TestEarlierSite(t *testing.T) {
 	earlier := site{route: route{backend: "web"}, plain: []netip.AddrPort{netip.MustParseAddrPort("0.0.0.0:80")}}.earlierText()
 	for text, want := range map[string]string{earlier: present, earlier + "# mine\n": earlier + "# mine\n"} {
 		h := history{t, "nginx", h.files.with(files{path: text})}
-		if h.apply(Request{}); h.files[path] != text {
-			t.Errorf("the old command writes:\n%s", h.files[path])
+		repeated := history{t, "nginx", maps.Clone(h.files)}
+		repeated.apply(Request{})
+		if converted := strings.Contains(repeated.files[path], "$lbsync_private_"); converted != (text == earlier) {
+			t.Errorf("the old command writes:\n%s", repeated.files[path])
 		}
 		if h.apply(api); h.files[path] != want {
 			t.Errorf("-host writes:\n%s", h.files[path])

@@ -259,7 +259,7 @@ run "shared_port" {
   variables {
     balancers = {
       api   = { type = "haproxy", host = "api.example.com", listen = null, cert = null, trusted_proxy = [] }
-      cache = { type = "haproxy", listen = ":6379", mode = "tcp", host = null }
+      cache = { type = "haproxy", listen = "10.0.0.5:6379", mode = "tcp", host = null }
       shop  = { type = "haproxy", host = toset(["example.com", "shop.example.com"]), cert = "/a", cert_key = "/b" }
       web   = { type = "haproxy", listen = ":80" }
     }
@@ -268,7 +268,7 @@ run "shared_port" {
   assert {
     condition = flatten(regexall("gossip-lbsync init haproxy (.*) -restart\n", local.script)) == [
       "-service=api -host=api.example.com",
-      "-service=cache -listen=:6379 -mode=tcp",
+      "-service=cache -listen=10.0.0.5:6379 -mode=tcp",
       "-service=shop -cert=/a -cert-key=/b -host=example.com -host=shop.example.com",
       "-service=web -listen=:80",
     ]
@@ -355,7 +355,17 @@ run "shared_tcp_port" {
   command = plan
 
   variables {
-    balancers = { a = { type = "haproxy", host = "a" }, b = { type = "haproxy", mode = "tcp", listen = ":80" } }
+    balancers = { a = { type = "haproxy", host = "a" }, b = { type = "haproxy", mode = "tcp", listen = "0.0.0.0:80" } }
+  }
+
+  expect_failures = [var.balancers]
+}
+
+run "tcp_without_address" {
+  command = plan
+
+  variables {
+    balancers = { a = { type = "haproxy", mode = "tcp", listen = ":6379" } }
   }
 
   expect_failures = [var.balancers]

@@ -38,7 +38,7 @@ var Retired = []string{"access-unknown", "other"}
 var ofBalancers = []string{
 	"balancer-agent-down", "balancer-certificate-expires", "balancer-connect-timeout",
 	"balancer-down", "balancer-file-rejected", "balancer-file-unwritable",
-	"balancer-ignores-failover", "balancer-lacks-host", "balancer-no-master-socket",
+	"balancer-ignores-failover", "balancer-lacks-host", "balancer-leak", "balancer-no-master-socket",
 	"balancer-no-server", "balancer-out-of-sync", "balancer-password-readable", "balancer-removal-held",
 	"balancer-server-unusable", "balancer-shard-down", "balancer-template-fails", "balancer-unused",
 	"instance-requests-fail", "lbsync-down", "lbsync-no-members", "lbsync-refused",

@@ -9,7 +9,7 @@ module "host_keys" {
   key_commands = { shop = ["cat", "/run/secrets/shop"] }
   balancers = {
     shop = { type = "haproxy", host = ["a.example.com", "b.example.com"], cert = "/etc/shop.pem", trusted_proxy = "192.0.2.0/24" }
-    db   = { type = "haproxy", listen = ":5432", mode = "tcp" }
+    db   = { type = "haproxy", listen = "0.0.0.0:5432", mode = "tcp" }
   }
 }
 

@@ -4,6 +4,7 @@ import (
 	"crypto/sha1"
 	"encoding/base64"
 	"fmt"
+	"io"
 	"net/http"
 	"time"
 )
@@ -20,6 +21,17 @@ var upgrade = http.Header{
 
 // frameHeader is the number of bytes before a short message of a server.
 const frameHeader = 2
+
+// awaitMessage reads short frames of a WebSocket, until one is no ping.
+func awaitMessage(conn io.Reader) error {
+	const ping = 0x89
+	frame := make([]byte, 128)
+	for {
+		if _, err := conn.Read(frame); err != nil || frame[0] != ping {
+			return err
+		}
+	}
+}
 
 // serveWebSocket sends one short message, and closes the connection (RFC 6455). With "?reply", it first
 // waits for a message of the client.
@@ -38,7 +50,7 @@ func serveWebSocket(w http.ResponseWriter, r *http.Request, message []byte) {
 
 	if r.URL.RawQuery != "reply" {
 		time.Sleep(hold)
-	} else if _, err := conn.Read(make([]byte, 128)); err != nil {
+	} else if err := awaitMessage(conn); err != nil {
 		return
 	}
 	fmt.Fprintf(conn, "\x81%c%s", len(message), message) // one text frame: its type, length and data
