@@ -1,13 +1,17 @@
 package main
 
 import (
+	"context"
+	"fmt"
 	"net"
 	"net/http"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/gossip/gossip/lbsync/internal/lbtest"
 )
@@ -79,4 +83,61 @@ func TestInitGRPC(t *testing.T) {
 		t.Fatalf("%+v", r)
 	}
 	s.unchanged(exitError, "does not serve api yet", func() result { return s.init("haproxy", "api", first, "-timeout", "2s") })
+}
+
+// A client of gRPC sends all calls over one connection, and buffers little of a stream.
+func TestStreamsDoNotBlockCalls(t *testing.T) {
+	t.Parallel()
+	s := newInitSite(t)
+	s.startHAProxy("global\n zero-warning\ndefaults\n mode http\n timeout connect 2s\n timeout client 10s\n timeout server 10s\n")
+	var sent atomic.Int64
+	s.offerHTTP2("api", func(w http.ResponseWriter, r *http.Request) {
+		unimplemented(w, r)
+		if !strings.HasPrefix(r.URL.Path, "/stream") {
+			return
+		}
+		for r.URL.Path == "/stream/unread" && r.Context().Err() == nil {
+			n, _ := w.Write(make([]byte, 4096))
+			sent.Add(int64(n))
+		}
+		_ = http.NewResponseController(w).Flush()
+		<-r.Context().Done()
+	})
+	addr := lbtest.FreeAddr(t, "127.0.0.1")
+	if r := s.init("haproxy", "api", addr, "-mode", "grpc"); r.code != exitOK {
+		t.Fatalf("%+v", r)
+	}
+	s.daemon()
+
+	const window = 64 << 10
+	for path, streams := range map[string]int{"/stream/idle": 150, "/stream/unread": 1} {
+		t.Run(path, func(t *testing.T) {
+			ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+			defer cancel()
+			channel := &http.Transport{
+				Protocols:       onlyHTTP2(),
+				MaxConnsPerHost: 1,
+				HTTP2:           &http.HTTP2Config{StrictMaxConcurrentRequests: true, MaxReceiveBufferPerStream: window},
+			}
+			call := func(path string) {
+				req, _ := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+addr+path, nil)
+				if resp, err := channel.RoundTrip(req); err != nil || resp.StatusCode != http.StatusOK {
+					t.Fatalf("%s: %v, %v", path, resp, err)
+				}
+			}
+
+			for range streams {
+				call(path)
+			}
+			lbtest.Eventually(t, func() error {
+				if n := sent.Load(); path == "/stream/unread" && n < 3*window/2 {
+					return fmt.Errorf("the stream has only %d bytes", n)
+				}
+				return nil
+			})
+			for range 50 {
+				call("/unary")
+			}
+		})
+	}
 }

@@ -67,7 +67,7 @@ func planHAProxy(f facts) (*plan, error) {
 		}
 		return names
 	}
-	steps := []func() error{h.addBackend, h.checkMode, h.addFrontend, h.addFile}
+	steps := []func() error{h.addBackend, h.checkMode, h.addStreamLimits, h.addFrontend, h.addFile}
 	if f.Remove {
 		steps = []func() error{h.removeBackend}
 	}
@@ -346,6 +346,9 @@ func (h *haproxyPlanner) removeBackend() error {
 		for _, keepalive := range keepalivesOf(mode) {
 			if block, err := backendBlock(r, defaults, keepalive); err == nil {
 				forms = append(forms, block)
+				if mode == modeGRPC {
+					forms = append(forms, h.withoutReuse(block))
+				}
 			}
 		}
 	}
@@ -354,6 +357,9 @@ func (h *haproxyPlanner) removeBackend() error {
 		if block, err := shortTimeoutBackendBlock(r, defaults); err == nil {
 			forms = append(forms, block)
 		}
+	}
+	if len(users) == 0 {
+		h.removeStreamLimits()
 	}
 	return h.removeFromConfig(h.facts, t, forms, users)
 }
