@@ -2,6 +2,7 @@ package backend
 
 import (
 	"context"
+	"errors"
 	"slices"
 
 	"github.com/gossip/gossip/agent/api"
@@ -35,6 +36,7 @@ func (s Session) ClusterMerge(ctx context.Context, req api.ClusterRequest) (api.
 
 // join contacts the members at some addresses. They may have another key-value store than this
 // agent, so it then applies the rule for merging stores, and returns its notice for the operator.
+// Without req.Force, it is an error if the stores stay apart.
 func (b *Backend) join(ctx context.Context, req api.JoinRequest) (api.JoinResponse, error) {
 	addrs := req.Existing
 	if len(addrs) == 0 {
@@ -68,7 +70,11 @@ func (b *Backend) join(ctx context.Context, req api.JoinRequest) (api.JoinRespon
 	// was a group if all reached members are new to this agent, and there are several newcomers.
 	knewSome := slices.ContainsFunc(joined, func(name string) bool { return !slices.Contains(newcomers, name) })
 	theyHadPeers := !knewSome && len(newcomers) > 1
-	resp.Entries = b.cfg.Identity.Joined(joined, hadPeers, theyHadPeers)
+	notice, apart := b.cfg.Identity.Joined(joined, hadPeers, theyHadPeers)
+	resp.Entries = notice
+	if apart && !req.Force {
+		err = errors.Join(errors.New("only the members were joined. "+notice), err)
+	}
 	return resp, err
 }
 
