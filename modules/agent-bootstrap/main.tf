@@ -14,12 +14,14 @@ locals {
     bind               = var.bind
     dns_addr           = var.dns_addr
     snapshot_path      = "${var.state_dir}/snapshot"
-    keyring_file       = var.encrypted ? "${var.state_dir}/keyring" : null
+    keyring_file       = var.encrypted == true ? "${var.state_dir}/keyring" : null
     leave_on_terminate = true
   }, var.settings) : key => value if value != null && try(length(value) > 0, true) }
 
   # Unlike local.settings, this is known in the plan if a seed is not.
   given = [for key, value in merge(var.settings) : key if value != null]
+
+  has_key = local.has_invitation || var.invitation_file != null || length(setintersection(local.given, ["invitation_file", "encrypt_key", "keyring_file"])) > 0
 
   config = jsonencode(local.settings)
 

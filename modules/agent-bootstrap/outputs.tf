@@ -1,6 +1,11 @@
 output "cloud_init" {
   description = "User data for cloud-init. It creates the user, the configuration and the systemd unit, and starts the agent."
   value       = local.cloud_init
+
+  precondition {
+    condition     = local.has_key || var.encrypted != null
+    error_message = "The agent would have no key, so anyone who reaches its gossip port could join the cluster and fire events. Set invitation, or encrypted = true. To run without a key, set encrypted = false, which keeps the user data of existing machines."
+  }
 }
 
 output "systemd_unit" {

@@ -58,9 +58,9 @@ variable "dns_addr" {
 }
 
 variable "encrypted" {
-  description = "Whether to encrypt gossip with the keyring file STATE_DIR/keyring. Create this file by other means, since user data is not secret. Not needed with an invitation."
+  description = "Whether to encrypt gossip with the keyring file STATE_DIR/keyring. Create this file by other means, since user data is not secret. Required without an invitation."
   type        = bool
-  default     = false
+  default     = null
 }
 
 variable "settings" {

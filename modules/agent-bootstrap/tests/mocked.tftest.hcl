@@ -1,7 +1,8 @@
 # Output of the module. It has no provider, so no mocks are needed.
 
 variables {
-  settings = { default_level = "read" }
+  settings  = { default_level = "read" }
+  encrypted = false
 }
 
 run "renders" {
@@ -38,6 +39,39 @@ run "renders" {
   assert {
     condition     = strcontains(output.systemd_unit, "ExecStart=/usr/local/bin/gossip agent -config-dir=/etc/gossip\n")
     error_message = "the unit does not start the agent"
+  }
+}
+
+run "no_key" {
+  command = plan
+
+  variables {
+    encrypted = null
+  }
+
+  expect_failures = [output.cloud_init]
+}
+
+run "no_key_by_choice" {
+  command = plan
+
+  assert {
+    condition     = !strcontains(output.cloud_init, "keyring")
+    error_message = "the agent expects a keyring"
+  }
+}
+
+run "key_in_settings" {
+  command = plan
+
+  variables {
+    encrypted = null
+    settings  = { default_level = "read", keyring_file = "/etc/keyring" }
+  }
+
+  assert {
+    condition     = strcontains(output.cloud_init, "/etc/keyring")
+    error_message = "the agent does not read the keyring"
   }
 }
 
@@ -145,6 +179,7 @@ run "invitation_file" {
 
   variables {
     invitation_file = "/run/secrets/gossip"
+    encrypted       = null
   }
 
   assert {

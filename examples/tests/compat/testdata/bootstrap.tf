@@ -1,5 +1,6 @@
 module "defaults" {
-  source = "./module"
+  source    = "./module"
+  encrypted = false
 }
 
 module "custom" {
