@@ -16,7 +16,7 @@ run "first" {
   }
 
   assert {
-    condition     = output.complete
+    condition     = output.complete && output.key_id == "31326cd8db972390f0a41fe9354e3830"
     error_message = "not every node has the key"
   }
 }
@@ -29,8 +29,9 @@ run "again" {
     key_version = "2"
   }
 
+  # This is the fingerprint of the first key. OpenTofu rejects run.first here, and then skips the run "back".
   assert {
-    condition     = output.key_id != run.first.key_id
+    condition     = output.key_id != "31326cd8db972390f0a41fe9354e3830"
     error_message = "the key was not rotated"
   }
 }

@@ -146,10 +146,13 @@ func TestAccKeyWithoutCreateBeforeDestroy(t *testing.T) {
 	)
 }
 
+const ephemeralIsAChange = "terraform-plugin-testing takes a plan with an ephemeral resource for a change, although it has none"
+
 // An ephemeral key is neither in the state nor in the plan. The identity stays the same if another
 // client deletes the key.
 func TestAccKeyEphemeral(t *testing.T) {
 	t.Parallel()
+	skipWithTofu(t, ephemeralIsAChange)
 	agent := newFakeAgent(t, "n1", "")
 	agent.SetKeys(1, oldKey, map[string]int{oldKey: 1})
 	config := func(version string) string {
@@ -196,6 +199,7 @@ data "gossip_keyring" "r" {
 // needs no agent.
 func TestAccEphemeralKey(t *testing.T) {
 	t.Parallel()
+	skipWithTofu(t, ephemeralIsAChange)
 	seen := map[string]bool{}
 	step := func(name, arguments string, length int) resource.TestStep {
 		return resource.TestStep{ // the echo is of another name in each, as it holds on to what it has

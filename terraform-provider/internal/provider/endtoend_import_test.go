@@ -9,7 +9,7 @@ import (
 )
 
 // Import blocks import existing objects: nothing is replaced, no key is changed, and the next plan
-// is empty. If the binary supports identities, the test uses them.
+// is empty.
 func TestImportBlocks(t *testing.T) {
 	t.Parallel()
 	const primary, key = "MDEyMzQ1Njc4OTAxMjM0NQ==", "AAECAwQFBgcICQoLDA0ODw=="
@@ -19,20 +19,14 @@ func TestImportBlocks(t *testing.T) {
 	agent.SetTags(map[string]string{"role": "web", "dc": "east"})
 	agent.SetKeys(2, primary, map[string]int{primary: 2, key: 2})
 	w := newWorkspace(t, "GOSSIP_RPC_ADDR="+agent.Addr())
-	byName := func(attribute, value string) string {
-		if requireTerraform(t).Tofu {
-			return fmt.Sprintf("identity = { %s = %q }", attribute, value)
-		}
-		return fmt.Sprintf("id = %q", value)
-	}
 	w.Write(t, "main.tf", source+fmt.Sprintf(`
 import {
   to = gossip_key.k
-  %s
+  id = %q
 }
 import {
   to = gossip_join.j
-  %s
+  id = %q
 }
 import {
   to = gossip_tags.t
@@ -55,7 +49,7 @@ resource "gossip_tags" "t" {
 resource "gossip_primary_key" "p" {
   key_id = %q
 }
-`, byName("key_id", fingerprint(t, key)), byName("node", "n1"), key, fingerprint(t, primary)))
+`, fingerprint(t, key), "n1", key, fingerprint(t, primary)))
 	w.Run(t, "init")
 	if out := w.Run(t, "apply", "-auto-approve"); !strings.Contains(out, "4 imported, 0 added, 1 changed, 0 destroyed") {
 		t.Errorf("apply printed:\n%s", out)

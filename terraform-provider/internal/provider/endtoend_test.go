@@ -32,8 +32,9 @@ data "gossip_members" "all" {
   depends_on = [gossip_join.this]
 }
 resource "gossip_event" "deploy" {
-  name    = "deploy"
-  payload = var.release
+  name       = "deploy"
+  payload    = var.release
+  depends_on = [gossip_join.this]
 }
 output "members" {
   value = data.gossip_members.all.names
@@ -68,6 +69,9 @@ func TestModules(t *testing.T) {
 			w.Run(t, "fmt", "-check", "-diff", "-recursive")
 			w.Run(t, "init")
 			w.Run(t, "validate")
+			if e.Name() == "key-rotation" { // TestModulesForReal runs its other tests
+				skipWithTofu(t, "its mocks return write-only arguments, which it then rejects")
+			}
 			w.Run(t, "test", "-filter=tests/mocked.tftest.hcl")
 		})
 	}

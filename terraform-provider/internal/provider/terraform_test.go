@@ -61,6 +61,15 @@ func requireTerraform(tb testing.TB) terraformBinary {
 	return b
 }
 
+// skipWithTofu skips a test that OpenTofu cannot run, for a reason outside the provider.
+func skipWithTofu(t *testing.T, reason string) {
+	t.Helper()
+	if requireTerraform(t).Tofu {
+		t.Attr("skip", "expected")
+		t.Skip("OpenTofu: " + reason)
+	}
+}
+
 // cliConfig returns a configuration that allows only providers from the mirror.
 func cliConfig(mirror string) string {
 	return fmt.Sprintf("disable_checkpoint = true\nprovider_installation {\n  filesystem_mirror {\n    path = %q\n  }\n}\n", mirror)
