@@ -23,7 +23,6 @@ resource "gossip_event" "deploy" {
   name       = "deploy"
   payload    = var.release
   coalesce   = true # skip a release that arrives late
-  wait       = { timeout = "30s" }
   depends_on = [gossip_join.this]
 }
 

@@ -20,8 +20,7 @@ resource "gossip_join" "web_3" {
 resource "gossip_event" "deploy" {
   name       = "deploy"
   payload    = var.release
-  coalesce   = true                # skip a release that arrives late
-  wait       = { timeout = "30s" } # a failed handler fails the apply
+  coalesce   = true # skip a release that arrives late
   depends_on = [gossip_join.web_3]
 }
 

@@ -37,7 +37,7 @@ provider "gossip" {
 
 resource "gossip_join" "web" {
   peers       = [for name, address in local.machines : "${name}/${address}"]
-  require_all = true # wait until each machine has booted
+  require_all = true # deploy nothing while a machine is down
   timeouts    = { create = var.boot_timeout, update = var.boot_timeout }
 }
 

@@ -20,9 +20,9 @@ variable "min_members" {
 }
 
 variable "min_contacted" {
-  description = "Minimum number of peers that must be reached."
+  description = "Minimum number of peers that must be reached, for seeds of which some may be down. Without it, each new peer must answer."
   type        = number
-  default     = 1
+  default     = null
 }
 
 variable "stable_for" {

@@ -2,8 +2,10 @@ locals {
   # A wave is one value of the tag. The payload of its event is "RELEASE TAG=VALUE".
   payloads = [for value in var.waves : "${var.release} ${var.wave_tag}=${value}"]
 
+  checks_health = var.service != null && var.service != ""
+
   # The watch is added to the timeout. Durations in a row, such as "5m30s", are their sum.
-  timeout = var.service == null || var.healthy_for == "0" ? var.wave_timeout : "${var.wave_timeout}${var.healthy_for}"
+  timeout = !local.checks_health || var.healthy_for == "0" ? var.wave_timeout : "${var.wave_timeout}${var.healthy_for}"
 
   # The gate of a wave asks only the members of that wave.
   gates = [for value in var.waves : {
@@ -18,9 +20,9 @@ locals {
     interval      = var.interval
 
     service        = var.service
-    healthy_for    = var.service == null ? null : var.healthy_for
+    healthy_for    = local.checks_health ? var.healthy_for : null
     check_handlers = var.check_handlers
-    ignore_checks  = var.service == null ? null : var.ignore_checks
+    ignore_checks  = local.checks_health ? var.ignore_checks : null
     covered_tags   = { (var.wave_tag) = join("|", var.waves) }
   }]
 }

@@ -65,7 +65,7 @@ variable "expect_regex" {
 }
 
 variable "service" {
-  description = "Service that must be healthy on the members of a wave before the next wave starts."
+  description = "Service that must be healthy on the members of a wave before the next wave starts. Required if these members have health checks; \"\" checks no health."
   type        = string
   default     = null
 }

@@ -99,6 +99,22 @@ func TestStoredTerraformJoinAll(t *testing.T) {
 	})
 }
 
+// The tree refuses to create this state, so only the last release writes it.
+func TestTerraformStateWithEarlierDefaults(t *testing.T) {
+	t.Parallel()
+	hosts := newCluster(t, nil, previous, previous)
+	dir := hosts[0].workspace("defaults.tf")
+	write(t, dir, "terraform.tfvars.json", encode(t, object{"peers": []string{hosts[1].bind(), hosts[1].ip + ":1"}}))
+	previous.terraform(t, dir, "apply", "-auto-approve").ok(t, "4 added")
+
+	changeAll(tree, hosts...)
+	tree.terraform(t, dir, "plan", "-detailed-exitcode").ok(t, "No changes")
+	tree.terraform(t, dir, "apply", "-auto-approve").ok(t, "0 added, 0 changed, 0 destroyed")
+	for _, h := range hosts {
+		same(t, "the events of "+h.name, "v1\n", read(t, h.dir, "events"))
+	}
+}
+
 // Neither the invitation nor the founding may be repeated: each would make another cluster.
 func TestStoredTerraformCluster(t *testing.T) {
 	storedSince(t, "0.4.0", func(t *testing.T, writer, reader *build) {

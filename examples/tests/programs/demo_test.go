@@ -94,7 +94,7 @@ func checkWholeDemo(t *testing.T, wrapper []string) string {
 		t.Fatalf("%v\n%s", err, out)
 	}
 	for _, want := range []string{
-		`west\.zone\.web\.service\.gossip\.\s.*web-2`, `server web-2 127\.`, `wait += \{`,
+		`west\.zone\.web\.service\.gossip\.\s.*web-2`, `server web-2 127\.`, `depends_on = \[gossip_join`,
 		"2 of 2 members received it",
 		`SRV\s.*web-1\.node\.gossip\.`, "hello from web-2", "web-2 handles deploy v41", "Resources: 2 added", "db-1 handles deploy v42",
 		"Deployed: web runs v43 on 2 hosts", "web keeps v43: web-1 failed.*500", `HAProxy got [1-9]\d+ requests, and 0 failed`,

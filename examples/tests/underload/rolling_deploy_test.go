@@ -54,7 +54,12 @@ provider "gossip" { address = "` + f.LB.RPC + `" }`))(t)
 		}
 	}
 
-	apply("v2", 0, "in no wave, and do not get the release: web-4.")
+	apply("v2", 1, "in no wave, and do not get the release: web-4.")
+	allWaves := `module "deploy" { waves = ["canary", "half", "rest", "forgotten"] }`
+	if err := os.WriteFile(tf.Dir+"/override.tf", []byte(allWaves), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	apply("v2", 0, "4 added")
 	must(tf.Must(ctx, "plan", "-detailed-exitcode", "-var=release=v2"))(t)
 	apply(fleet.Answers500, 1, "500 Internal Server Error")
 
@@ -62,7 +67,7 @@ provider "gossip" { address = "` + f.LB.RPC + `" }`))(t)
 	if t.Logf("%d requests: %v", result.Requests, result.Answers); result.Err() != nil {
 		t.Error(result.Err())
 	}
-	for i, want := range [][]string{{"v1", "v2", fleet.Answers500}, {"v1", "v2"}, {"v1", "v2"}, {"v1"}} {
+	for i, want := range [][]string{{"v1", "v2", fleet.Answers500}, {"v1", "v2"}, {"v1", "v2"}, {"v1", "v2"}} {
 		if got := f.Hosts[i].Releases(); !slices.Equal(got, want) {
 			t.Errorf("%s has run %v, want %v", f.Hosts[i].Name, got, want)
 		}

@@ -27,7 +27,7 @@ run "defaults" {
   }
 
   assert {
-    condition     = gossip_join.this.wait.min == 2 && gossip_join.this.min_contacted == 1 && !gossip_join.this.replay_events
+    condition     = gossip_join.this.wait.min == 2 && !gossip_join.this.replay_events
     error_message = "the defaults are not those of variables.tf"
   }
 

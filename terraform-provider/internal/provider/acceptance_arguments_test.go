@@ -49,11 +49,14 @@ resource "gossip_event" "deploy" {
   name     = "deploy"
   gate     = { query = "q", min_responses = 1, timeout = local.minute, query_timeout = local.minute, interval = local.minute }
   timeouts = { create = local.minute, delete = local.minute }
+
+  depends_on = [gossip_join.j]
 }
 resource "gossip_query" "q" {
   name          = "q"
   query_timeout = local.minute
   timeouts      = { create = local.minute }
+  depends_on    = [gossip_join.j]
 }
 resource "gossip_barrier" "b" {
   min_alive  = 1

@@ -64,6 +64,7 @@ func (a *agentAction[M]) ModifyPlan(ctx context.Context, req action.ModifyPlanRe
 		return
 	}
 
+	a.order.see(a.name)
 	if a.check != nil {
 		a.check(&model, a.shared, &resp.Diagnostics)
 	}
@@ -82,6 +83,7 @@ func (a *agentAction[M]) Invoke(ctx context.Context, req action.InvokeRequest, r
 	if resp.Diagnostics.HasError() {
 		return
 	}
+	a.order.see(a.name) // an apply does not plan actions again
 	progress := func(text string) { resp.SendProgress(action.InvokeProgressEvent{Message: text}) }
 	a.invoke(&model, ctx, a.shared, progress, &resp.Diagnostics)
 }

@@ -48,7 +48,7 @@ func (m *forceLeaveModel) invoke(ctx context.Context, sh *shared, _ func(string)
 	defer cancel()
 	name := m.Name.ValueString()
 	var before membership.View
-	err := sh.admit(ctx, session.NeedMembers, diags)
+	_, err := sh.agent.AwaitSynced(ctx, session.NeedMembers)
 	if err == nil {
 		before, err = sh.agent.View(ctx)
 	}

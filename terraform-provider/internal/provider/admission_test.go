@@ -9,16 +9,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hashicorp/terraform-plugin-go/tftypes"
-
 	"github.com/gossip/gossip/agent"
 	"github.com/gossip/gossip/agent/agenttest"
 	"github.com/gossip/gossip/agent/agenttest/loopback"
 	"github.com/gossip/gossip/agent/api"
 )
-
-// aloneWarning is the summary of the warning for a lone agent.
-const aloneWarning = "The agent is alone"
 
 // clusterResources returns the arguments of the resources that use the cluster, for agents with
 // the key 0. gossip_deploy needs hosts, so TestPlansWithAndWithoutDependsOn has it.
@@ -110,116 +105,6 @@ func TestEachBlockIsAdmitted(t *testing.T) {
 	for kind := range schemas(t).DataSourceSchemas {
 		if _, ok := clusterDataSources[kind]; !ok && !strings.Contains(others, " "+kind+" ") {
 			t.Errorf("clusterDataSources lacks %s", kind)
-		}
-	}
-}
-
-func TestOnlyALoneAgentCausesTheWarning(t *testing.T) {
-	t.Parallel()
-	for name, tt := range map[string]struct {
-		start func(*testing.T) *agent.Agent
-		warns bool
-	}{
-		"alone":   {func(t *testing.T) *agent.Agent { return startWithKey(t, "n1", func(*agent.Config) {}) }, true},
-		"founder": {startFounder, false},
-		"joined": {func(t *testing.T) *agent.Agent {
-			a := startWithKey(t, "n1", func(*agent.Config) {})
-			startWithKey(t, "n2", seededBy(a.GossipAddr()))
-			agenttest.WaitMembers(t, a, 2, api.StatusAlive)
-			awaitSynced(t, a)
-			return a
-		}, false},
-	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			a := tt.start(t)
-			check := func(kind, said string, want bool) {
-				t.Helper()
-				if got := strings.Contains(said, aloneWarning) && strings.Contains(said, "depends_on"); got != want {
-					t.Errorf("%s warns: %t, want %t: %s", kind, got, want, said)
-				}
-			}
-
-			for kind, arguments := range clusterResources(t) {
-				c := newCore(t, kind, a.RPCAddr())
-				actions := c.plans(toCreate, arguments)
-				check("the plan of "+kind, c.warnings.String(), false) // it cannot see depends_on
-				if errs := c.applyPlan(actions); errs != "" {
-					t.Errorf("%s: %s", kind, errs)
-				}
-				check(kind, c.warnings.String(), tt.warns)
-			}
-
-			s := serveAt(t, text(a.RPCAddr()))
-			for kind, arguments := range clusterDataSources {
-				values, said := s.tryRead(kind, arguments)
-				if values == nil {
-					t.Errorf("%s: %s", kind, said)
-				}
-				check(kind, said, tt.warns)
-			}
-			for _, kind := range []string{"gossip_event", "gossip_force_leave", "gossip_query"} {
-				arguments := map[string]tftypes.Value{"name": text("x")}
-				if kind == "gossip_query" {
-					arguments["query_timeout"] = text("10ms")
-				}
-				_, said := s.invoke(kind, arguments)
-				check("the action "+kind, said, tt.warns)
-			}
-
-			// These concern only the agent itself.
-			_, said := s.tryRead("gossip_agent", "")
-			check("gossip_agent", said, false)
-			tags := newCore(t, "gossip_tags", a.RPCAddr())
-			tags.applies(toCreate, `"tags": {"zone": "a"}`)
-			check("gossip_tags", tags.warnings.String(), false)
-		})
-	}
-}
-
-func TestJoinsNeverWarnOfALoneAgent(t *testing.T) {
-	t.Parallel()
-	a := newFakeAgent(t, "n1", "")
-	a.SetStat("gossip", api.StatAlone, "true")
-	_, said := serve(t, a).invoke("gossip_rejoin", map[string]tftypes.Value{"peers": textSet("10.0.0.2")})
-
-	a.SetMembers()
-	join := newCore(t, "gossip_join", a.Addr())
-	join.applies(toCreate, `"peers": ["10.0.0.2"]`)
-	if said += join.warnings.String(); strings.Contains(said, aloneWarning) {
-		t.Error(said)
-	}
-}
-
-// A block that waits for members judges afterwards, when the join has ended.
-func TestNoWarningAfterAWaitForMembers(t *testing.T) {
-	t.Parallel()
-	a := newFakeAgent(t, "n1", "")
-	a.SetStat("gossip", api.StatAlone, "true")
-	a.AfterCalls(api.CommandMembers, 3, func() { a.SetMembers(fakeMember("n2", "10.0.0.2", 7946, "alive", nil)) })
-	if _, said := serve(t, a).tryRead("gossip_members", `"wait": {"min": 2, "poll": "10ms"}`); said != "" {
-		t.Error(said)
-	}
-
-	// In a plan, the wait cannot succeed: the join comes only in the apply.
-	a.SetMembers()
-	serve(t, a).readFails("gossip_members", `"wait": {"min": 2, "timeout": "50ms"}`, "depends_on")
-}
-
-// Serf agents do not report whether they are alone.
-func TestWarningWithoutTheKeyOfStats(t *testing.T) {
-	t.Parallel()
-	for _, tt := range []struct {
-		members, encrypted string
-		warns              bool
-	}{{"1", "false", true}, {"1", "true", false}, {"2", "false", false}} {
-		a := newFakeAgent(t, "n1", "")
-		a.SetStat("serf", "members", tt.members)
-		a.SetStat("serf", "encrypted", tt.encrypted)
-		c := newCore(t, "gossip_event", a.Addr())
-		c.applies(toCreate, `"name": "deploy"`)
-		if strings.Contains(c.warnings.String(), aloneWarning) != tt.warns {
-			t.Errorf("%+v: the warnings are %q", tt, &c.warnings)
 		}
 	}
 }

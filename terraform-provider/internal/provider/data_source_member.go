@@ -80,7 +80,7 @@ func (m *oneMemberModel) fetch(ctx context.Context, sh *shared, diags *diag.Diag
 	}
 
 	view, selected, err := selectFrom(ctx, sh.agent, sh.agent.Select, wait, m.Guard.rule(), filter)
-	warnIfLone(diags, view.Lone)
+	err = sh.checkRead(view, err)
 	if err != nil {
 		addError(diags, fmt.Sprintf("The member %q could not be read", name), err)
 		return

@@ -92,7 +92,7 @@ func (m *membersModel) fetch(ctx context.Context, sh *shared, diags *diag.Diagno
 	}
 
 	view, selected, err := selectFrom(ctx, sh.agent, sh.agent.Select, waitCondition(m.Wait), m.Guard.rule(), filter)
-	warnIfLone(diags, view.Lone)
+	err = sh.checkRead(view, err)
 	if err != nil {
 		addError(diags, "The members could not be read", err)
 		return

@@ -89,7 +89,7 @@ func (m *serviceModel) fetch(ctx context.Context, sh *shared, diags *diag.Diagno
 	}
 
 	view, selected, err := selectFrom(ctx, sh.agent, read, waitCondition(m.Wait), m.Guard.rule(), filter)
-	warnIfLone(diags, view.Lone)
+	err = sh.checkRead(view, err)
 	if err != nil {
 		addError(diags, "The service could not be read", err)
 		return

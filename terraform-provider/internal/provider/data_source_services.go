@@ -44,7 +44,7 @@ func newServicesDataSource() datasource.DataSource {
 func (m *servicesModel) fetch(ctx context.Context, sh *shared, diags *diag.Diagnostics) {
 	filter := m.filter()
 	view, selected, err := selectFrom(ctx, sh.agent, m.reader(sh.agent), nil, m.Guard.rule(), filter)
-	warnIfLone(diags, view.Lone)
+	err = sh.checkRead(view, err)
 	if err != nil {
 		addError(diags, "The services could not be read", err)
 		return

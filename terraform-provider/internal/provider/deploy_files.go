@@ -46,7 +46,8 @@ func (m deployModel) addFiles(req *session.DeployRequest) (id types.String, err 
 
 // ModifyPlan sets files_id, which identifies the files in files_dir and their key. Terraform calls
 // it again during the apply, and stops if the ID then differs from one that the plan knew.
-func (*deployResource) ModifyPlan(ctx context.Context, req resource.ModifyPlanRequest, resp *resource.ModifyPlanResponse) {
+func (r *deployResource) ModifyPlan(ctx context.Context, req resource.ModifyPlanRequest, resp *resource.ModifyPlanResponse) {
+	r.seeCreation(req)
 	if req.Plan.Raw.IsNull() {
 		return
 	}

@@ -106,6 +106,7 @@ func TestNullElements(t *testing.T) {
 			continue
 		}
 		seen = append(seen, name)
+		s := serve(t, agent) // a join refuses the blocks that its provider has seen
 		config, none := s.value(schema.Block, arguments), tftypes.NewValue(schema.ValueType(), nil)
 		prior, err := tfprotov6.NewDynamicValue(schema.ValueType(), none)
 		if err != nil {

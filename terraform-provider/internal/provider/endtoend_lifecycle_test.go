@@ -73,6 +73,9 @@ provider "gossip" {
 resource "terraform_data" "peer" { input = %q }
 `, r.addr, fake.Addr(), agents[1].GossipAddr()))
 	for kind, arguments := range lifeRows {
+		if joinNeeds[strings.TrimPrefix(kind, "gossip_")] != noJoin {
+			arguments += "\ndepends_on = [gossip_join.this]"
+		}
 		w.Write(t, kind+".tf", fmt.Sprintf("resource %q \"this\" {\n%s\n}\n", kind, arguments))
 	}
 	all := len(lifeRows) + 1 // with terraform_data

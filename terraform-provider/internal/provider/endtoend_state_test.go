@@ -30,9 +30,12 @@ resource "gossip_event" "e" {
   payload  = "v1"
   triggers = { a = "1" }
   gate     = { query = "deployed" }
+
+  depends_on = [gossip_join.j]
 }
 resource "gossip_query" "q" {
-  name = "deployed"
+  name       = "deployed"
+  depends_on = [gossip_join.j]
 }
 resource "gossip_barrier" "b" {
   min_alive = 1

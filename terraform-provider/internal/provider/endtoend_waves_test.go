@@ -101,3 +101,15 @@ func TestWavesWatchEarlierWaves(t *testing.T) {
 	r.expect(applyNow+failSoon+" -var=release=same", "Error", `web-1: check "http"`)
 	r.ran("same@1")
 }
+
+func TestWavesRefuseToIgnoreHealthChecks(t *testing.T) {
+	t.Parallel()
+	r := newWaves(t)
+	r.Write(t, "terraform.tfvars", "waves = [\"canary\", \"rest\"]\nfilter_tags = { env = \"a\" }\ninterval = \"100ms\"\n")
+	r.Write(t, "install", "echo 2 >http-$n")
+	r.expect(applyNow+" -var=release=bad", "Error", "was not fired", `the service "web"`)
+	r.expect(applyNow+` -var=release=bad -var=service= -var=waves=["canary"]`, "Error", "was not fired", "in no wave", "web-2")
+	r.ran("")
+	r.expect(applyNow+" -var=release=bad -var=service=", "2 added")
+	r.ran("bad@1 bad@2")
+}

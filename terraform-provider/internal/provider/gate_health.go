@@ -34,7 +34,7 @@ func (m *gateModel) selected(view membership.View) ([]membership.Member, error) 
 // the right members.
 func (m *gateModel) services() []string {
 	names := service.OfTagFilter(m.query().FilterTags)
-	if known(m.Service) {
+	if m.hasService() {
 		names = append(names, m.Service.ValueString())
 	}
 	return names
@@ -44,45 +44,6 @@ func (m *gateModel) offeredBy(member membership.Member) bool {
 	return slices.ContainsFunc(member.Services, func(i service.Instance) bool {
 		return i.Name == m.Service.ValueString()
 	})
-}
-
-// warnUncovered warns of members that a deployment in waves would miss. covered_tags has the tags
-// that select the waves, with the values of all waves, such as zone = "a|b". A member in zone c is
-// then reported, if it has the service and the other filter_tags. Only the first wave warns, which
-// has no earlier waves. m may be nil.
-func (m *gateModel) warnUncovered(ctx context.Context, sh *shared, diags *diag.Diagnostics) {
-	if m == nil || !known(m.CoveredTags) || len(m.Earlier.Elements()) > 0 {
-		return
-	}
-
-	covered, _ := mapElements(m.CoveredTags)
-	otherTags := m.query().FilterTags
-	for tag := range covered {
-		delete(otherTags, tag)
-	}
-	wanted, wantedErr := aliveWithTags(otherTags)
-	anyWave, waveErr := aliveWithTags(covered)
-
-	ctx, cancel := operation(ctx, defaultRequestTimeout)
-	defer cancel()
-	view, viewErr := sh.agent.View(ctx)
-	if err := errors.Join(wantedErr, waveErr, viewErr); err != nil {
-		diags.AddWarning("Cannot check whether all members are in a wave", explain(err))
-		return
-	}
-
-	var names []string
-	for _, member := range wanted.Select(view.Members) {
-		hasService := !known(m.Service) || m.offeredBy(member)
-		if hasService && !selects(anyWave, member) {
-			names = append(names, member.Name)
-		}
-	}
-	if len(names) > 0 {
-		tagNames := strings.Join(slices.Sorted(maps.Keys(covered)), " and ")
-		diags.AddWarning("Members are in no wave", fmt.Sprintf("These members are in no wave, and do not get the release: %s. "+
-			"Set their tag %s, or exclude them with `filter_tags`.", strings.Join(names, ", "), tagNames))
-	}
 }
 
 // selects reports whether a filter selects this member.
@@ -110,7 +71,7 @@ func (m *gateModel) addLeft(ctx context.Context, sh *shared, down []string, diag
 
 	for _, member := range filter.Select(view.Members) {
 		// The services of a member that has left may no longer be known.
-		mayHaveService := !known(m.Service) || len(member.Services) == 0 || m.offeredBy(member)
+		mayHaveService := !m.hasService() || len(member.Services) == 0 || m.offeredBy(member)
 		if mayHaveService && !slices.Contains(down, member.Name) {
 			down = append(down, member.Name+" (left)")
 		}

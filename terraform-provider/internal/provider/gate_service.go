@@ -32,10 +32,13 @@ type serviceGate struct {
 	left    []string // members of earlier waves that have left the cluster
 }
 
-// prepare runs before the event. It checks the earlier waves, and records the baseline. It returns
-// nil for a gate without a service; m may be nil.
-func (m *gateModel) prepare(ctx context.Context, sh *shared, timeout time.Duration) (*serviceGate, error) {
-	if m == nil || !known(m.Service) {
+// prepare runs before the event. It checks the waves, and records the baseline. It returns nil for a
+// gate without a service; m may be nil.
+func (m *gateModel) prepare(ctx context.Context, sh *shared, timeout time.Duration, diags *diag.Diagnostics) (*serviceGate, error) {
+	if err := m.checkWaves(ctx, sh, timeout, diags); err != nil {
+		return nil, err
+	}
+	if m == nil || !m.hasService() {
 		return nil, nil
 	}
 

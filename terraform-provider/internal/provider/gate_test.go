@@ -281,7 +281,6 @@ func TestGateWarnsOfOtherMembers(t *testing.T) {
 		named                 bool
 	}{
 		"in a later wave":              {"alive", "wave=rest env=a svc:web=80", api.ReceiptOK, false},
-		"in no wave":                   {"alive", "wave=typo env=a svc:web=80", api.ReceiptOK, true},
 		"in no wave, without service":  {"alive", "wave=typo env=a", api.ReceiptOK, false},
 		"in no wave, elsewhere":        {"alive", "wave=typo env=b svc:web=80", api.ReceiptOK, false},
 		"elsewhere, with a handler":    {"alive", "wave=canary env=b svc:web=80", api.ReceiptOK, true},
@@ -309,7 +308,6 @@ func TestGateWithoutServiceWarnsOfOtherMembers(t *testing.T) {
 		"filter_tags": {"role": "web", "wave": "canary"}, "covered_tags": {"wave": "canary|rest"}}}`
 	for _, tc := range []struct{ status, tags, warning string }{
 		{"alive", "role=web wave=rest", ""},
-		{"alive", "role=web wave=typo", "web-2"},
 		{"left", "role=web wave=canary svc:db=80", "web-2"},
 	} {
 		_, c := newGateCore(t, taggedMember("web-1", "alive", "role=web wave=canary"), taggedMember("web-2", tc.status, tc.tags))

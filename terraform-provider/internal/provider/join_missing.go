@@ -1,6 +1,7 @@
 package provider
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -25,8 +26,8 @@ const joinPause = time.Second
 // silentPeerTime is how long an agent with the default profile waits for a peer.
 const silentPeerTime = 10 * time.Second
 
-const adviceRequireAll = "If a machine is gone for good, remove it from `peers`. To wait for machines that still " +
-	"boot, and to join missing ones again, use gossip_join with `require_all = true`."
+const adviceRequireAll = "If a machine is gone for good, remove it from `peers`. To let each apply join " +
+	"missing peers again, use gossip_join with `require_all = true`."
 
 // warnUnreached names the peers that a join has not reached.
 func warnUnreached(results []session.PeerResult, advice string, diags *diag.Diagnostics) {
@@ -74,7 +75,8 @@ func timeForAll(results []session.PeerResult) time.Duration {
 	return total.Truncate(time.Minute) + time.Minute
 }
 
-// warnStores reports that a join has merged or replaced entries, or has left two stores apart.
+// warnStores reports that a join has merged or replaced entries. Agents of 0.10.0 also report two
+// stores that stay apart in this way.
 func warnStores(results []session.PeerResult, diags *diag.Diagnostics) {
 	var notices []string
 	for _, r := range results {
@@ -122,61 +124,110 @@ func (m *joinModel) reviewPeers(view membership.View, diags *diag.Diagnostics) {
 		strings.Join(faultLines(absent), "\n")+"\n\n"+advice)
 }
 
-// joinAll repeats the join until each peer has answered and is an alive member. The member list
-// alone is not enough: after a rebuild, it can still show the former machine at that address.
-func (r *joinResource) joinAll(ctx context.Context, m *joinModel, peers []string, diags *diag.Diagnostics) []session.PeerResult {
-	answered := map[string]session.PeerResult{}
-	missing := map[string]string{} // the cause, by peer
-	hasCause := map[string]bool{}  // a round has had a result for the peer
-	for _, peer := range peers {
-		missing[peer] = session.ErrNotTried.Error()
-	}
-
-	err := poll.Until(ctx, joinPause, poll.MinTry, func(ctx context.Context) (bool, error) {
-		results, err := r.agent.Join(ctx, m.Node.ValueString(), slices.Sorted(maps.Keys(missing)), m.ReplayEvents.ValueBool())
-		warnStores(results, diags)
-		for _, result := range results {
-			switch {
-			case result.Err == nil:
-				answered[result.Peer] = result
-				delete(missing, result.Peer)
-			case cutShort(result) && hasCause[result.Peer]:
-				// Keep the cause of an earlier round, which says more.
-			default:
-				missing[result.Peer] = result.Err.Error()
-			}
-			hasCause[result.Peer] = hasCause[result.Peer] || !errors.Is(result.Err, session.ErrNotTried)
-		}
-		if err != nil {
-			return false, err
-		}
-
-		view, err := r.agent.View(ctx)
-		if err != nil {
-			return false, err
-		}
-		for peer, status := range absentPeers(view, peers) {
-			if missing[peer] == "" {
-				missing[peer] = "it has answered, but no alive member has this node name and advertised address (" + status + ")"
-			}
-		}
-		return len(missing) == 0, nil
-	})
-	if err != nil {
-		addJoinAllError(diags, err, missing, len(peers))
-	}
-	return slices.Collect(maps.Values(answered))
+// joinProgress has the results of the rounds of a join.
+type joinProgress struct {
+	awaited    []string
+	requireAll bool
+	results    map[string]session.PeerResult // the last that says something, by peer
+	missing    map[string]string             // the peers to contact in the next round, with the cause
 }
 
-// addJoinAllError names the missing peers, unless the agent itself is the cause of err.
-func addJoinAllError(diags *diag.Diagnostics, err error, missing map[string]string, peers int) {
+// record takes the results of one round.
+func (p *joinProgress) record(results []session.PeerResult) {
+	for _, result := range results {
+		earlier, tried := p.results[result.Peer]
+		if tried && cutShort(result) && !errors.Is(earlier.Err, session.ErrNotTried) {
+			continue // the cause of the earlier round says more
+		}
+
+		p.results[result.Peer] = result
+		mayBeDown := !slices.Contains(p.awaited, result.Peer) && !cutShort(result)
+		if result.Err == nil || mayBeDown {
+			delete(p.missing, result.Peer)
+		} else {
+			p.missing[result.Peer] = result.Err.Error()
+		}
+	}
+}
+
+func (p *joinProgress) sorted() []session.PeerResult {
+	return slices.SortedFunc(maps.Values(p.results), func(a, b session.PeerResult) int { return cmp.Compare(a.Peer, b.Peer) })
+}
+
+// review adds the awaited peers that have answered, but are no alive members. Without require_all, a peer
+// need not be listed: behind NAT, its member has another address.
+func (p *joinProgress) review(view membership.View) {
+	for peer, status := range absentPeers(view, p.awaited) {
+		if p.missing[peer] == "" && (p.requireAll || status != membership.PeerUnlisted) {
+			p.missing[peer] = "it has answered, but no alive member has this node name and advertised address (" + status + ")"
+		}
+	}
+}
+
+// joinUntilAnswered contacts each peer, and repeats that for the awaited ones until they have answered
+// and are alive. The member list alone is not enough: after a rebuild, it can still show the former
+// machine at that address.
+func (r *joinResource) joinUntilAnswered(
+	ctx context.Context, m *joinModel, peers, awaited []string, diags *diag.Diagnostics,
+) []session.PeerResult {
+	p := joinProgress{
+		awaited:    awaited,
+		requireAll: m.RequireAll.ValueBool(),
+		results:    map[string]session.PeerResult{},
+		missing:    map[string]string{},
+	}
+	for _, peer := range peers {
+		p.missing[peer] = session.ErrNotTried.Error()
+	}
+
+	var agentErr error // the session has repeated the request as far as the provider block allows
+	err := poll.Until(ctx, joinPause, poll.MinTry, func(ctx context.Context) (done bool, err error) {
+		done, err = r.joinRound(ctx, m, &p, diags)
+		if deadline, _ := ctx.Deadline(); err != nil && !p.requireAll && time.Now().Before(deadline) {
+			agentErr = err
+			return true, nil
+		}
+		return done, err
+	})
+	if err = cmp.Or(agentErr, err); err != nil {
+		p.addError(diags, err, len(peers))
+	}
+	return p.sorted()
+}
+
+// joinRound contacts the missing peers once, and reports whether a further round is useless.
+func (r *joinResource) joinRound(ctx context.Context, m *joinModel, p *joinProgress, diags *diag.Diagnostics) (bool, error) {
+	results, err := r.agent.Join(ctx, m.Node.ValueString(), slices.Sorted(maps.Keys(p.missing)), m.ReplayEvents.ValueBool())
+	warnStores(results, diags)
+	p.record(results)
+	if err != nil {
+		return false, err
+	}
+
+	view, err := r.agent.View(ctx)
+	if err != nil {
+		return false, err
+	}
+	p.review(view)
+
+	self, _ := view.Member(view.Observer)
+	cannotJoin := self.Status == membership.Left && reached(p.sorted()) == 0
+	return len(p.missing) == 0 || cannotJoin, nil
+}
+
+// addError names the missing peers, unless the agent itself is the cause of err.
+func (p *joinProgress) addError(diags *diag.Diagnostics, err error, peers int) {
 	end, timedOut := errors.AsType[*poll.Error](err)
-	if !timedOut || len(missing) == 0 || session.Unreachable(end.Last) {
+	if !timedOut || len(p.missing) == 0 || session.Unreachable(end.Last) {
 		addError(diags, "The agent could not join", err)
 		return
 	}
+
+	advice := "Start or replace these machines, remove them from `peers`, or increase `timeouts`. Then apply again."
+	if !p.requireAll {
+		advice += " If some peers may be down, as in a list of seeds, set `min_contacted`."
+	}
 	diags.AddError("Not all peers have joined", printable(fmt.Sprintf("%d of %d peers are missing after %s:\n%s\n\n"+
-		"The agent contacts one peer at a time, so silent peers delay the others. "+
-		"Start or replace these machines, remove them from `peers`, or increase `timeouts`. Then apply again.",
-		len(missing), peers, end.Elapsed.Round(time.Second), strings.Join(faultLines(missing), "\n"))))
+		"The agent contacts one peer at a time, so silent peers delay the others. %s",
+		len(p.missing), peers, end.Elapsed.Round(time.Second), strings.Join(faultLines(p.missing), "\n"), advice)))
 }

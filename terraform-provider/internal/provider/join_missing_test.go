@@ -59,7 +59,7 @@ func TestJoinWarnsOfMissingPeers(t *testing.T) {
 	a := newFakeAgent(t, "n1", "")
 	a.Kill(secondPeer)
 	c := newCore(t, "gossip_join", a.Addr())
-	config := map[string]block{"j": {arguments: map[string]tftypes.Value{"peers": textSet(firstPeer, secondPeer)}}}
+	config := c.fromJSON("{" + bothPeers + `, "min_contacted": 1}`)
 
 	c.wantWarning(config, secondPeer+": Failed to join")
 	c.wantWarning(config, secondPeer+": not a member")

@@ -69,8 +69,7 @@ func (r *barrierResource) Create(ctx context.Context, req resource.CreateRequest
 	ctx, cancel := operation(ctx, objectDuration(plan.Timeouts, "create", defaultBarrierTimeout))
 	defer cancel()
 	wait := membership.Wait{Min: plan.MinAlive.ValueInt64(), StableFor: duration(plan.StableFor, 0)}
-	view, selected, err := selectMembers(ctx, r.agent, &wait, membership.Guard{RefuseIsolated: true}, filter)
-	warnIfLone(&resp.Diagnostics, view.Lone)
+	_, selected, err := selectMembers(ctx, r.agent, &wait, membership.Guard{RefuseIsolated: true}, filter)
 	if err != nil {
 		addError(&resp.Diagnostics, "The barrier condition was not met", err)
 		return

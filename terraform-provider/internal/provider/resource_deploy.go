@@ -230,7 +230,9 @@ func (r *deployResource) deploy(
 		diags:  diags,
 	}
 	result, err := r.agent.Deploy(ctx, req, plan.FilesID.ValueString(), func(status api.DeployStatus, lone bool) error {
-		warnIfLone(diags, lone)
+		if err := r.order.mayWrite(lone); err != nil {
+			return err
+		}
 		found := pendingReleases(status)
 		if status.Release != "" {
 			found = append(found, releaseName(status.Release, status.Files))

@@ -130,6 +130,7 @@ func (r *entryResource) ConfigValidators(context.Context) []resource.ConfigValid
 // write the entry, and complete is true if wait is set. ModifyPlan also warns if a rename of the
 // resource may delete the entry.
 func (r *entryResource) ModifyPlan(ctx context.Context, req resource.ModifyPlanRequest, resp *resource.ModifyPlanResponse) {
+	r.seeCreation(req)
 	var plan, state entryModel
 	seen := loadEntryObservation(ctx, req.Private, &resp.Diagnostics)
 	if !req.State.Raw.IsNull() {
@@ -263,7 +264,7 @@ func (r *entryResource) apply(
 		return
 	}
 
-	if err := r.admitWithin(ctx, timeout, session.NeedEntries, diags); err != nil {
+	if err := r.admitWithin(ctx, timeout, session.NeedEntries); err != nil {
 		addError(diags, "The entry could not be written", err)
 		return
 	}

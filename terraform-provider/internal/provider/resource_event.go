@@ -128,6 +128,7 @@ func (r *eventResource) ConfigValidators(context.Context) []resource.ConfigValid
 
 // ModifyPlan checks the size of the event, and of that in on_destroy.
 func (r *eventResource) ModifyPlan(ctx context.Context, req resource.ModifyPlanRequest, resp *resource.ModifyPlanResponse) {
+	r.seeCreation(req)
 	if req.Plan.Raw.IsNull() {
 		return // destroy
 	}
@@ -194,14 +195,13 @@ func (r *eventResource) Create(ctx context.Context, req resource.CreateRequest, 
 	if gate != nil {
 		patience += duration(gate.Timeout, defaultGateTimeout)
 	}
-	if err := r.admitWithin(ctx, patience, session.NeedMembers, &resp.Diagnostics); err != nil {
+	if err := r.admitWithin(ctx, patience, session.NeedMembers); err != nil {
 		addError(&resp.Diagnostics, fmt.Sprintf("The event %q could not be fired", event.Name), err)
 		return
 	}
 
 	// Before the event, check the earlier waves, and record the present health of the service.
-	gate.warnUncovered(ctx, r.shared, &resp.Diagnostics)
-	health, err := gate.prepare(ctx, r.shared, timeout)
+	health, err := gate.prepare(ctx, r.shared, timeout, &resp.Diagnostics)
 	if err != nil {
 		health.finish(ctx, nil, &resp.Diagnostics)
 		resp.Diagnostics.AddAttributeError(path.Root("gate"), fmt.Sprintf("The event %q was not fired", event.Name), explain(err))

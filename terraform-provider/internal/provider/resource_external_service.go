@@ -127,6 +127,7 @@ func (m *externalServiceModel) endpoint() types.String {
 
 // ModifyPlan plans the endpoint. It is unknown if the service must be registered again.
 func (r *externalServiceResource) ModifyPlan(ctx context.Context, req resource.ModifyPlanRequest, resp *resource.ModifyPlanResponse) {
+	r.seeCreation(req)
 	if r.planDestroy(ctx, req, resp, &externalServiceModel{}) {
 		return
 	}
@@ -184,7 +185,7 @@ func (r *externalServiceResource) register(
 
 	ctx, cancel := operation(ctx, objectDuration(plan.Timeouts, operationName, defaultExternalTimeout))
 	defer cancel()
-	if err := r.admit(ctx, session.NeedEntries, diags); err != nil {
+	if err := r.admit(ctx, session.NeedEntries); err != nil {
 		addError(diags, "The external service could not be registered", err)
 		return
 	}

@@ -99,10 +99,10 @@ func (r *joinResource) Schema(ctx context.Context, _ resource.SchemaRequest, res
 			"later sees no other members, for example after a restart, the next apply joins it " +
 			"again without replacing the resource. To join several agents, use a provider block " +
 			"with an alias for each. The agent refuses a peer of another cluster that has its own entries." +
-			"\n\n**Give each block that uses the cluster `depends_on` with this resource.** " +
-			"Terraform does not know that they need the join. Before it, the agent is a cluster of one: an event " +
-			"reaches no other member, a data source lists none, and an entry or release can replace that of the " +
-			"cluster when the agent joins. Such a block only warns that the agent is alone.",
+			"\n\nThe apply waits until each new peer has answered, because its machine may still boot. Earlier peers " +
+			"may be down." +
+			"\n\n**Give each block that uses the cluster `depends_on` with this resource.** Otherwise the plan fails. " +
+			"The provider can check that only for blocks of the same provider block.",
 		Attributes: map[string]schema.Attribute{
 			"peers": schema.SetAttribute{
 				ElementType: types.StringType,
@@ -115,16 +115,18 @@ func (r *joinResource) Schema(ctx context.Context, _ resource.SchemaRequest, res
 				PlanModifiers: []planmodifier.Set{ignoreEmpty{}},
 			},
 			"min_contacted": schema.Int64Attribute{
-				Optional:            true,
-				Computed:            true,
-				Default:             int64default.StaticInt64(1),
-				MarkdownDescription: "Minimum number of peers that must be reached. A warning names the others. Defaults to `1`.",
-				Validators:          []validator.Int64{int64validator.AtLeast(1)},
+				Optional: true,
+				Computed: true,
+				Default:  int64default.StaticInt64(1),
+				MarkdownDescription: "Minimum number of peers that must be reached, for seeds of which some may be down. If it is set, " +
+					"the agent tries each peer once, and a warning names the others. Without it, each new peer must answer, " +
+					"and at least one peer.",
+				Validators: []validator.Int64{int64validator.AtLeast(1)},
 			},
-			"require_all": optionalBool("Whether to repeat the join until each peer has answered and is an alive member, as for " +
-				"machines that still boot. After `timeouts`, the apply fails and names the others. If a peer is missing later, the " +
+			"require_all": optionalBool("Whether to repeat the join until each peer has answered and is an alive member, also " +
+				"an earlier peer. After `timeouts`, the apply fails and names the others. If a peer is missing later, the " +
 				"next apply joins again. An IP address must be the one that the member advertises. A host name without `NODE/` " +
-				"only has to answer. Defaults to `false`."),
+				"only has to answer. With `false`, the agent tries each peer once. Without it, each new peer must answer."),
 			"replay_events": schema.BoolAttribute{
 				Optional: true,
 				Computed: true,
@@ -148,7 +150,8 @@ func (r *joinResource) Schema(ctx context.Context, _ resource.SchemaRequest, res
 				ElementType: types.StringType,
 				Optional:    true,
 				MarkdownDescription: "Any values. If one changes, the agent joins again without " +
-					"replacing the resource. Use the IDs of machines that can be rebuilt at the same address.",
+					"replacing the resource. Use the IDs of machines that can be rebuilt at the same address, by node name. " +
+					"The apply then waits for the peer with that name, or for all peers if none has it.",
 				PlanModifiers: []planmodifier.Map{ignoreEmpty{}},
 			},
 			"timeouts": timeoutsAttribute(map[string]string{
@@ -191,8 +194,8 @@ func (r *joinResource) ModifyPlan(ctx context.Context, req resource.ModifyPlanRe
 	plan.Joined = types.BoolValue(true)
 	plan.Node = types.StringUnknown()
 	plan.Contacted = types.Int64Unknown()
+	var state joinModel // empty for a new resource
 	if exists {
-		var state joinModel
 		resp.Diagnostics.Append(req.State.Get(ctx, &state)...)
 		plan.Node = state.Node
 
@@ -206,7 +209,18 @@ func (r *joinResource) ModifyPlan(ctx context.Context, req resource.ModifyPlanRe
 		}
 	}
 	resp.Diagnostics.Append(resp.Plan.Set(ctx, &plan)...)
+
+	if r.shared != nil && plan.Contacted.IsUnknown() {
+		if err := r.order.planJoin(ctx, state.mayBeAlone()); err != nil {
+			addError(&resp.Diagnostics, summaryUnordered, err)
+		}
+	}
 }
+
+const summaryUnordered = "Blocks lack depends_on for this join"
+
+// mayBeAlone reports whether a state does not show that the agent has a cluster.
+func (m *joinModel) mayBeAlone() bool { return !m.Joined.ValueBool() }
 
 // joinsAgain reports whether the update from state to m requires a join. members are the
 // gossip addresses of the alive members.
@@ -232,24 +246,37 @@ func (m *joinModel) joinsAgain(state *joinModel, members []string) bool {
 }
 
 func (r *joinResource) Create(ctx context.Context, req resource.CreateRequest, resp *resource.CreateResponse) {
-	r.apply(ctx, req.Plan, "create", &resp.State, resp.Identity, &resp.Diagnostics)
+	r.apply(ctx, req.Plan, req.Config, "create", &resp.State, resp.Identity, &resp.Diagnostics)
 }
 
 func (r *joinResource) Update(ctx context.Context, req resource.UpdateRequest, resp *resource.UpdateResponse) {
-	r.apply(ctx, req.Plan, "update", &resp.State, resp.Identity, &resp.Diagnostics)
+	r.apply(ctx, req.Plan, req.Config, "update", &resp.State, resp.Identity, &resp.Diagnostics)
 	saveSharing(ctx, resp.Private, session.Alone, &resp.Diagnostics)
 }
 
 // apply joins the agent if ModifyPlan has planned it, and saves the plan.
 func (r *joinResource) apply(
-	ctx context.Context, planned tfsdk.Plan, operationName string,
+	ctx context.Context, planned tfsdk.Plan, configured tfsdk.Config, operationName string,
 	state *tfsdk.State, identity *tfsdk.ResourceIdentity, diags *diag.Diagnostics,
 ) {
-	var plan joinModel
+	var plan, config, before joinModel
 	diags.Append(planned.Get(ctx, &plan)...)
+	diags.Append(configured.Get(ctx, &config)...)
+	if !state.Raw.IsNull() {
+		diags.Append(state.Get(ctx, &before)...)
+	}
+
 	if !diags.HasError() && plan.Contacted.IsUnknown() {
 		r.agent.JoinObject().Take(func() bool {
-			r.join(ctx, objectDuration(plan.Timeouts, operationName, defaultJoinTimeout), &plan, diags)
+			ctx, cancel := operation(ctx, objectDuration(plan.Timeouts, operationName, defaultJoinTimeout))
+			defer cancel()
+			err := r.order.applyJoin(before.mayBeAlone(), func() bool {
+				r.join(ctx, &plan, &config, &before, diags)
+				return !diags.HasError()
+			})
+			if err != nil {
+				addError(diags, summaryUnordered, err)
+			}
 			return !diags.HasError()
 		})
 	}
@@ -369,18 +396,22 @@ func (r *joinResource) Delete(ctx context.Context, req resource.DeleteRequest, r
 	}
 }
 
-// join joins the agent, waits, and sets the results.
-func (r *joinResource) join(ctx context.Context, timeout time.Duration, m *joinModel, diags *diag.Diagnostics) {
+// join joins the agent, waits, and sets the results in the plan m. before is the state.
+func (r *joinResource) join(ctx context.Context, m, config, before *joinModel, diags *diag.Diagnostics) {
 	peers := elements(m.Peers)
 	slices.Sort(peers)
-
-	ctx, cancel := operation(ctx, timeout)
-	defer cancel()
-	contact := r.joinOnce
-	if m.RequireAll.ValueBool() {
-		contact = r.joinAll
+	awaited, err := r.awaitedPeers(ctx, m, config, before)
+	if err != nil {
+		addError(diags, "The agent could not join", err)
+		return
 	}
-	results := contact(ctx, m, peers, diags)
+
+	var results []session.PeerResult
+	if len(awaited) > 0 {
+		results = r.joinUntilAnswered(ctx, m, peers, awaited, diags)
+	} else {
+		results = r.joinOnce(ctx, m, peers, diags)
+	}
 	if diags.HasError() {
 		return
 	}

@@ -44,11 +44,11 @@ func TestJoinDeadPeers(t *testing.T) {
 	agent, c := newJoinCore(t)
 	agent.Kill("10.0.0.2:7946", "10.0.0.4:7946")
 	const oneAlive = `"peers": ["10.0.0.2:7946", "10.0.0.3:7946"]`
-	c.applyFails(`"peers": ["10.0.0.2:7946", "10.0.0.4:7946"]`, "- 10.0.0.4:7946: Failed to join 10.0.0.4:7946: connection refused")
+	c.applyFails(`"peers": ["10.0.0.2:7946", "10.0.0.4:7946"], "min_contacted": 1`, "- 10.0.0.4:7946: Failed to join 10.0.0.4:7946: connection refused")
 	c.applyFails(oneAlive+`, "min_contacted": 2`, "The agent reached 1 of 2 peers, but min_contacted is 2")
 	c.applyFails(`"peers": ["127.0.0.1:7946"]`, "127.0.0.1:7946: is the agent itself")
 
-	c.applies(toCreate, oneAlive)
+	c.applies(toCreate, oneAlive+`, "min_contacted": 1`)
 	c.has(attributes{"contacted": "1"})
 }
 

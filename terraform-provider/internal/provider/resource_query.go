@@ -78,7 +78,7 @@ func (r *queryResource) Create(ctx context.Context, req resource.CreateRequest, 
 	query.RelayFactor = uint8(plan.RelayFactor.ValueInt64()) //nolint:gosec // a validator limits it
 	ctx, cancel := operation(ctx, objectDuration(plan.Timeouts, "create", plan.defaultTimeout()))
 	defer cancel()
-	if err := r.admit(ctx, session.NeedMembers, &resp.Diagnostics); err != nil {
+	if err := r.admit(ctx, session.NeedMembers); err != nil {
 		addError(&resp.Diagnostics, fmt.Sprintf("The query %q failed", query.Name), err)
 		return
 	}
@@ -119,4 +119,8 @@ func (m *queryModel) setResults(ctx context.Context, responses map[string][]byte
 	m.Responded, more = types.ListValueFrom(ctx, types.StringType, sortedUnique(slices.Collect(maps.Keys(responses))))
 	diags.Append(more...)
 	m.AskedAt = types.StringValue(time.Now().UTC().Format(time.RFC3339))
+}
+
+func (r *queryResource) ModifyPlan(_ context.Context, req resource.ModifyPlanRequest, _ *resource.ModifyPlanResponse) {
+	r.seeCreation(req)
 }

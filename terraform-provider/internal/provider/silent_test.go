@@ -25,6 +25,13 @@ func TestTimeoutOfAJoinNamesEachPeer(t *testing.T) {
 	for name, join := range map[string]func(*testing.T, *fakeAgent) string{
 		"resource": func(t *testing.T, a *fakeAgent) string {
 			c := newCore(t, "gossip_join", a.Addr())
+			return c.applyPlan(c.plans(toCreate, peers+`, "min_contacted": 1`))
+		},
+		"new peers": func(t *testing.T, a *fakeAgent) string {
+			if testing.Short() {
+				t.Skip("the first round gets 10 seconds")
+			}
+			c := newCore(t, "gossip_join", a.Addr())
 			return c.applyPlan(c.plans(toCreate, peers))
 		},
 		"require_all": func(t *testing.T, a *fakeAgent) string {

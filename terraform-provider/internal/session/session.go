@@ -139,7 +139,8 @@ type PeerResult struct {
 
 // Join makes the agent join each peer in turn, so that each has its own result. Unless node is "",
 // the agent must have this name. The error is not nil if the agent could not be reached, but nil if
-// peers could not be reached. With an error, it returns the results so far. If the time has run out,
+// peers could not be reached. It is also an error if the entries of the agent and of a peer stay apart.
+// With an error, it returns the results so far. If the time has run out,
 // the remaining peers have the results [ErrNoAnswer] and [ErrNotTried].
 func (a *Agent) Join(ctx context.Context, node string, peers []string, replay bool) ([]PeerResult, error) {
 	var results []PeerResult
@@ -183,6 +184,9 @@ func joinPeer(ctx context.Context, c *client.Client, peer string, replay bool) (
 
 	var refusal *client.RemoteError
 	switch {
+	case errors.As(err, &refusal) && response.Entries != "":
+		// The peer has answered, but its store stays apart. Other peers cannot make up for that.
+		return result, finalError{errors.New(refusal.Message)}
 	case errors.As(err, &refusal) && !errors.Is(err, client.ErrAuth):
 		result.Err = withTime(errors.New(firstLine(refusal.Message)), result.Took)
 	case err != nil:

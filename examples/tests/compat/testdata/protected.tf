@@ -1,4 +1,6 @@
 resource "gossip_entry" "protected" {
+  depends_on = [gossip_join.this]
+
   key              = "app/protected"
   value            = "v1"
   protect          = true

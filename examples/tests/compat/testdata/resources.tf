@@ -14,6 +14,8 @@ resource "gossip_tags" "this" {
 }
 
 resource "gossip_event" "this" {
+  depends_on = [gossip_join.this]
+
   name       = "deploy"
   payload    = "v1"
   triggers   = { a = "b" }
@@ -23,6 +25,8 @@ resource "gossip_event" "this" {
 }
 
 resource "gossip_query" "this" {
+  depends_on = [gossip_join.this]
+
   name          = "release"
   min_responses = 2
 }

@@ -1,4 +1,6 @@
 resource "gossip_entry" "rolled_out" {
+  depends_on = [gossip_join.this]
+
   key   = "app/release"
   value = "v1"
   rollout {

@@ -13,5 +13,5 @@ resource "gossip_join" "db" {
 resource "gossip_event" "reload" {
   provider   = gossip.db
   name       = "reload"
-  depends_on = [gossip_join.db] # or the event may reach only this agent
+  depends_on = [gossip_join.db]
 }
