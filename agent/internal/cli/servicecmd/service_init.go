@@ -47,7 +47,8 @@ on this host. For a service that is defined in a file, leave out -port and -chec
     sudo gossip service init site -port 80 -dir /etc/nginx/conf.d -unit nginx -key-file site.host-key
 
 With -smoke, a deploy stops if that page worked before its install, and fails afterwards. Unlike
-the check, it is requested only in deploys, so choose a page that uses the database.
+the check, it is requested only in deploys, so choose a page that uses the database. Without -smoke,
+a service with -check gets a more tolerant test of /.
 
 With a key from 'gossip service keygen', releases can bring files, also the Compose file. To add a
 key to a service that is set up, use only its name and -key-file.

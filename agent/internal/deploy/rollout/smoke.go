@@ -12,6 +12,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/deploy/rollout/decide"
 	"github.com/gossip/gossip/agent/internal/deploy/rollout/force"
 	"github.com/gossip/gossip/agent/internal/deploy/rollout/kind"
+	"github.com/gossip/gossip/agent/internal/registry"
 	"github.com/gossip/gossip/agent/internal/registry/check"
 	"github.com/gossip/gossip/agent/internal/registry/definition"
 	"github.com/gossip/gossip/agent/internal/system/life"
@@ -41,24 +42,80 @@ func briefEffort(string) smokeEffort {
 	return smokeEffort{attempts: 2, limit: definition.BriefSmokeTime, again: decide.SmokeResult.ServerError}
 }
 
+// singleEffort is for the default path before the drain.
+func singleEffort(string) smokeEffort {
+	return smokeEffort{attempts: 1, limit: decide.DefaultSmokeTime, again: decide.SmokeResult.ServerError}
+}
+
 // fullEffort outlasts a cold start, and a restart of the database: its pauses add up to 15 s.
 func fullEffort(fails func(decide.SmokeResult) bool) smokeEffort {
 	return smokeEffort{attempts: 5, limit: 30 * time.Second, again: fails}
 }
 
+// smokeRequest is one path of a smoke test, for one instance.
+type smokeRequest struct {
+	path      string
+	check     definition.Check
+	isDefault bool
+}
+
+// smokeRequests returns the smoke test of the selected instances of a member: the paths that they
+// name, or else the default one. address is that of the member.
+func smokeRequests(instances []registry.Service, address string) []smokeRequest {
+	var named, defaults []smokeRequest
+	for _, s := range instances {
+		for _, path := range s.SmokePaths() {
+			named = append(named, smokeRequest{path: path, check: s.SmokeCheck(path, address)})
+		}
+		if s.SpeaksHTTP(address) {
+			const path = decide.DefaultSmokePath
+			defaults = append(defaults, smokeRequest{path: path, check: s.SmokeCheck(path, address), isDefault: true})
+		}
+	}
+	if named != nil {
+		return named
+	}
+	return defaults
+}
+
+// ownSmokeRequests returns the smoke test of this member in its rollout, or nil.
+func (w *member) ownSmokeRequests(r decide.Report) (_ []smokeRequest, isDefault bool) {
+	requests := smokeRequests(w.cfg.Updater.Services(selection(w.plan.Options, r)), w.cfg.Address)
+	isDefault = len(requests) > 0 && requests[0].isDefault
+	if !w.plan.SmokeTests() || isDefault && !w.plan.SmokeTestsByDefault() {
+		return nil, false
+	}
+	return requests, isDefault
+}
+
 // noteSmoke returns the paths that pass before the change, or nil.
 func (w *member) noteSmoke(phase context.Context, r decide.Report) *decide.Smoke {
-	return decide.NoteSmoke(w.requestPaths(phase, r, briefEffort))
+	requests, isDefault := w.ownSmokeRequests(r)
+	if !isDefault {
+		return decide.NoteSmoke(w.requestPaths(phase, requests, briefEffort))
+	}
+
+	passed := decide.NoteSmoke(w.requestPaths(phase, requests, singleEffort))
+	if passed == nil && w.plan.Uncounted && phase.Err() == nil {
+		w.notices.warn("no smoke test runs, because " + decide.DefaultSmokePath + " fails or is slow before the install; " +
+			"to test another page, add -smoke PATH to 'gossip service init'")
+	}
+	return passed
 }
 
 // smokeTest tests the candidate on this member, whose checks have passed. It has its own time,
 // because the install may have used up that of the phase.
 func (w *member) smokeTest(phase context.Context, r decide.Report) outcome {
+	requests, isDefault := w.ownSmokeRequests(r)
+	if isDefault && !r.Smoke.Has(decide.DefaultSmokePath) {
+		return outcome{}
+	}
+
 	records, _ := w.loadOwn()
 	rollout := w.rollout(records)
 	fails := func(result decide.SmokeResult) bool { return rollout.JudgeSmoke(r, result).Failure != "" }
 
-	results := w.requestPaths(phase, r, func(path string) smokeEffort {
+	results := w.requestPaths(phase, requests, func(path string) smokeEffort {
 		serverError := decide.SmokeResult{Path: path, Status: http.StatusInternalServerError}
 		if fails(serverError) {
 			return fullEffort(fails)
@@ -96,39 +153,28 @@ func (w *member) smokeTest(phase context.Context, r decide.Report) outcome {
 	return o
 }
 
-// requestPaths requests all paths of this member's smoke test at once, and returns their last
-// results. Without a smoke test, it returns nil.
+// requestPaths sends the requests of a smoke test at once, and returns their last results.
 func (w *member) requestPaths(
-	ctx context.Context, r decide.Report, effortFor func(path string) smokeEffort,
+	ctx context.Context, requests []smokeRequest, effortFor func(path string) smokeEffort,
 ) []decide.SmokeResult {
-	var paths []string
-	var requests []definition.Check
-	for _, s := range w.cfg.Updater.Services(selection(w.plan.Options, r)) {
-		for _, path := range s.SmokePaths() {
-			paths = append(paths, path)
-			requests = append(requests, s.SmokeCheck(path, w.cfg.Address))
-		}
-	}
-	if len(paths) == 0 || !w.plan.SmokeTests() {
+	if len(requests) == 0 {
 		return nil
 	}
 
 	w.notices.wait(waitSmoke, "it runs its smoke test")
 	defer w.notices.wait("", "")
 
-	results := make([]decide.SmokeResult, len(paths))
+	results := make([]decide.SmokeResult, len(requests))
 	var requesting sync.WaitGroup
-	for i, path := range paths {
-		requesting.Go(func() { results[i] = w.requestPath(ctx, path, requests[i], effortFor(path)) })
+	for i, request := range requests {
+		requesting.Go(func() { results[i] = w.requestPath(ctx, request, effortFor(request.path)) })
 	}
 	requesting.Wait()
 	return results
 }
 
 // requestPath repeats one request as long as the effort allows, and returns its last result.
-func (w *member) requestPath(
-	ctx context.Context, path string, request definition.Check, effort smokeEffort,
-) decide.SmokeResult {
+func (w *member) requestPath(ctx context.Context, request smokeRequest, effort smokeEffort) decide.SmokeResult {
 	ctx, cancel := strain.WithTimeout(ctx, effort.limit, context.DeadlineExceeded)
 	defer cancel()
 
@@ -138,11 +184,16 @@ func (w *member) requestPath(
 			break
 		}
 
-		page := check.RequestPage(ctx, request, w.cfg.DialService)
+		page := check.RequestPage(ctx, request.check, w.cfg.DialService)
 		if attempt > 0 && page.Status == 0 && ctx.Err() != nil {
 			break // the limit has cut this attempt short, so the one before says more
 		}
-		result = decide.SmokeResult{Path: path, Status: page.Status, Answer: page.String(), Passes: page.Passes, Loop: page.Loop}
+		result = decide.SmokeResult{
+			Path: request.path, Status: page.Status, Answer: page.String(), Passes: page.Passes, Loop: page.Loop,
+		}
+		if request.isDefault {
+			result = result.AsDefault()
+		}
 		if !effort.again(result) {
 			break
 		}
@@ -150,10 +201,13 @@ func (w *member) requestPath(
 	return result
 }
 
-// warnOfUntestedPages warns if only checks would test the release on some members of a plan.
-func (m *Manager) warnOfUntestedPages(
-	ctx context.Context, plan *decide.Plan, snap *view.Snapshot, answers map[string]answer,
-) {
+// warnOfUntestedPages warns if only checks would test the release on some members of a plan. Their
+// HTTP checks have another port than the service, or their agents lack the default smoke test.
+func warnOfUntestedPages(plan *decide.Plan, snap *view.Snapshot, answers map[string]answer) {
+	if !plan.Uncounted || !plan.SmokeTests() {
+		return
+	}
+
 	var names []string
 	for _, planned := range plan.Members {
 		host, known := snap.Member(planned.Name)
@@ -162,16 +216,7 @@ func (m *Manager) warnOfUntestedPages(
 			names = append(names, planned.Name)
 		}
 	}
-	if len(names) == 0 || !plan.SmokeTests() {
-		return
-	}
-
-	// An undo requires no counters, so its plan does not say whether there are any.
-	uncounted := plan.Uncounted
-	if plan.Kind() == kind.Undo {
-		uncounted = m.cfg.Uncounted(ctx, plan.Options.Service) != ""
-	}
-	if uncounted {
+	if len(names) > 0 {
 		plan.Warnings = append(plan.Warnings, "no load balancer counts failed requests, and no smoke test runs on "+
 			phrase.Some(names)+", so a release whose pages fail would pass; add -smoke PATH to 'gossip service init' there")
 	}

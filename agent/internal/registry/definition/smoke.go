@@ -47,23 +47,38 @@ func (s Service) SmokePaths() []string {
 	return strings.Fields(s.Meta[SmokeMeta])
 }
 
+// SpeaksHTTP reports whether an HTTP check shows that the port of the service takes such requests.
+// A database may have an HTTP check of another port. member is the address of the agent.
+func (s Service) SpeaksHTTP(member string) bool {
+	_, _, found := s.checkOfPort(member)
+	return found
+}
+
+// checkOfPort returns the first HTTP check of the service's port, and its URL.
+func (s Service) checkOfPort(member string) (_ Check, _ *url.URL, found bool) {
+	for _, c := range s.Checks {
+		c = c.At(s, member)
+		target, err := url.Parse(c.HTTP)
+		if c.Type == TypeHTTP && err == nil && c.TCPPort() == strconv.Itoa(int(s.Port)) {
+			return c, target, true
+		}
+	}
+	return Check{}, nil, false
+}
+
 // SmokeCheck returns the request for a path of the smoke test. It is a GET with the address, the
 // headers and the rules of the first HTTP check of the service's port. Without such a check, it is
 // plain HTTP to the address that clients use. member is the address of the agent.
 func (s Service) SmokeCheck(path, member string) Check {
-	for _, c := range s.Checks {
-		c = c.At(s, member)
-		target, err := url.Parse(c.HTTP)
-		if c.Type != TypeHTTP || err != nil || c.TCPPort() != strconv.Itoa(int(s.Port)) {
-			continue
-		}
-
-		origin := url.URL{Scheme: target.Scheme, User: target.User, Host: target.Host}
-		c.HTTP = origin.String() + path
-		c.Method = ""
-		c.Body = ""
-		c.AtInstance = true // a redirect to the public name would test the other hosts
-		return c
+	c, target, found := s.checkOfPort(member)
+	if !found {
+		return Check{Type: TypeHTTP, HTTP: path, Redirects: RedirectsLocal, OutputMaxSize: MaxOutput}.At(s, member)
 	}
-	return Check{Type: TypeHTTP, HTTP: path, Redirects: RedirectsLocal, OutputMaxSize: MaxOutput}.At(s, member)
+
+	origin := url.URL{Scheme: target.Scheme, User: target.User, Host: target.Host}
+	c.HTTP = origin.String() + path
+	c.Method = ""
+	c.Body = ""
+	c.AtInstance = true // a redirect to the public name would test the other hosts
+	return c
 }

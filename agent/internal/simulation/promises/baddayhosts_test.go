@@ -122,6 +122,8 @@ func (a *application) start(ctx context.Context, day badDay) (stop func()) {
 		own := boot(h.name, host.Host{
 			Check: func(string) service.Status { return a.check(h) },
 			Shell: func(_ string, env []string, value []byte) error { return a.install(h, env, string(value)) },
+			// The hosts get no smoke test, so that only the counted requests show pages that fail.
+			DialService: func(context.Context, string, string) (net.Conn, error) { return nil, errors.ErrUnsupported },
 			DialInstaller: func(context.Context, string) (net.Conn, error) {
 				server, conn := net.Pipe()
 				go a.serveInstaller(h, server)

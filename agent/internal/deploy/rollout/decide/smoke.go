@@ -1,7 +1,9 @@
 package decide
 
 import (
+	"net/http"
 	"slices"
+	"time"
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/deploy/rollout/kind"
@@ -19,13 +21,35 @@ const HoldSmoke = holdErrors
 // it gives a host the release that it must run in any case.
 func (p *Plan) SmokeTests() bool { return p.Kind().Deploys() && p.Kind() != kind.Repair }
 
+// The default smoke test is for a service that names no paths. Its user has not chosen the page, so
+// the test fails only if a page that was quick and working clearly breaks.
+const (
+	DefaultSmokePath = "/"
+	// DefaultSmokeTime is how long the page may take before the drain. A slower one may need more
+	// than the whole test after a cold start.
+	DefaultSmokeTime = time.Second
+)
+
+// SmokeTestsByDefault reports whether hosts without paths run the default smoke test. An undo is
+// for emergencies, so only paths that the user has chosen can stop it.
+func (p *Plan) SmokeTestsByDefault() bool { return p.SmokeTests() && p.Kind() != kind.Undo }
+
 // SmokeResult is the answer to one path of a smoke test.
 type SmokeResult struct {
-	Path   string
-	Status int    // of HTTP; 0 without an answer
-	Answer string // Status in words
-	Passes bool   // by the rules of the check
-	Loop   bool   // the redirects did not end
+	Path    string
+	Status  int    // of HTTP; 0 without an answer
+	Answer  string // Status in words
+	Passes  bool   // by the rules of the check, or those of AsDefault
+	Loop    bool   // the redirects did not end
+	Default bool   // of the default smoke test
+}
+
+// AsDefault judges a result by the rules of the default smoke test. A login, a redirect or a 404 is
+// as good as a page.
+func (r SmokeResult) AsDefault() SmokeResult {
+	r.Default = true
+	r.Passes = r.Loop || !r.ServerError()
+	return r
 }
 
 // ServerError reports whether the path has got 5xx or no answer.
@@ -54,6 +78,9 @@ func NoteSmoke(before []SmokeResult) *Smoke {
 	return &Smoke{passed}
 }
 
+// Has reports whether a path has passed. s may be nil.
+func (s *Smoke) Has(path string) bool { return s != nil && slices.Contains(s.Passed, path) }
+
 // SmokeVerdict is what follows from one result. It is zero if the path passes.
 type SmokeVerdict struct {
 	Failure string // why the member fails
@@ -63,7 +90,7 @@ type SmokeVerdict struct {
 
 // JudgeSmoke compares a result after the install with the report of the member from before.
 func (r Rollout) JudgeSmoke(before Report, now SmokeResult) SmokeVerdict {
-	passedBefore := before.Smoke != nil && slices.Contains(before.Smoke.Passed, now.Path)
+	passedBefore := before.Smoke.Has(now.Path)
 	// A host that was down had no result. Its errors count as new, unless the service as a whole failed.
 	aloneDown := before.Down && r.Plan.Start.answered() && r.Plan.Start.Health != api.DeployFailing
 	isNew := passedBefore || aloneDown && now.Status >= 500
@@ -72,6 +99,8 @@ func (r Rollout) JudgeSmoke(before Report, now SmokeResult) SmokeVerdict {
 	switch {
 	case now.Passes:
 		return SmokeVerdict{}
+	case now.Default && now.Status == http.StatusServiceUnavailable:
+		return SmokeVerdict{Warning: now.String() + ", which counts as a maintenance page"}
 	case !isNew:
 		// The database may be down, and a release that repairs something else must still arrive.
 		return SmokeVerdict{Warning: now.String() + ", and did not pass before the install either"}
@@ -92,6 +121,8 @@ func (r Rollout) JudgeSmoke(before Report, now SmokeResult) SmokeVerdict {
 func (r SmokeResult) remedy() string {
 	const change = "with 'gossip service init -smoke', or use -force"
 	switch {
+	case r.Default:
+		return "; if the release intends that, choose another path " + change
 	case r.Loop:
 		return "; the test keeps no cookies, so if a browser gets the page, choose a path without a redirect " + change
 	case r.Status/100 == 3:
