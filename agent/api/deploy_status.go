@@ -18,7 +18,11 @@ const (
 
 // DeployStatusRequest asks the hosts of a service what they run. Without a name, it asks about each
 // service that has a release.
-type DeployStatusRequest struct{ Service string }
+type DeployStatusRequest struct {
+	Service string
+	// Requests also asks the load balancers, for DeployStatus.FailedShare.
+	Requests bool `codec:",omitempty"`
+}
 
 // DeployStatusResponse is sorted by name.
 type DeployStatusResponse struct {
@@ -67,6 +71,9 @@ type DeployStatus struct {
 	Deploys []Deploy     `json:"deploys"` // newest first
 	// Balanced means that a load balancer uses the service.
 	Balanced bool `json:"balanced,omitempty"`
+	// FailedShare is the share of the recent requests that got 5xx or no answer. It is 0 without
+	// DeployStatusRequest.Requests, and for a few stray errors.
+	FailedShare float64 `json:"failed_share,omitempty"`
 }
 
 // Unfinished returns the deploy that has not ended, or nil.

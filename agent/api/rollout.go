@@ -82,6 +82,9 @@ type RolloutStartRequest struct {
 	DryRun bool `json:"dry_run,omitempty"`
 	// SudoUser is added to Rollout.StartedBy if the caller is root.
 	SudoUser string `json:"sudo_user,omitempty"`
+	// OutageWaited is set by client.Deploy. It lets the agent refuse a deploy during a new outage,
+	// and is the time for which the client has repeated the request after such refusals.
+	OutageWaited *Duration `json:"outage_waited,omitempty"`
 }
 
 // RolloutUndoRequest rolls out the value that a key had before its latest promotion, with the options
@@ -188,7 +191,7 @@ type Rollout struct {
 	Uncounted bool `json:"uncounted,omitempty"`
 	// FailedShare is the share of requests to the updated members that still failed at the end of the
 	// latest watch. It is 0 unless it was above the error limit, and passed because the stable value was
-	// no better.
+	// not clearly better. From 0.5 on, a deploy keeps its release, but client.Deploy returns an error.
 	FailedShare float64 `json:"failed_share,omitempty"`
 	// NeedsApproval means that it is paused only because of RolloutOptions.PauseAfter.
 	NeedsApproval bool `json:"needs_approval,omitempty"`

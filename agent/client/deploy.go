@@ -9,6 +9,7 @@ import (
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/deploy/rollout/force"
+	"github.com/gossip/gossip/agent/internal/deploy/rollout/outage"
 )
 
 // This file has the course of a deploy. Its tests are in internal/deploy/rollout: deploy_test.go for a
@@ -39,9 +40,10 @@ var ErrNeedsApproval = errors.New("waits for approval")
 var errNoService = errors.New("the name of the service is empty")
 
 // Deploy does what "gossip deploy" does. Except in a dry run, the error is nil only if each host that
-// is up and not in maintenance runs the release, and passes its checks. Of several calls for a service,
-// the last one wins. A rollout continues when ctx ends. If the cluster is at its limit of rollouts,
-// or the deploy to replace runs a migration, Deploy waits up to Options.Timeout for its start.
+// is up and not in maintenance runs the release, and passes its checks, and if fewer than half
+// of the counted requests fail. Of several calls for a service, the last one wins. A rollout continues
+// when ctx ends. If the cluster is at its limit of rollouts, or the deploy to replace runs a migration,
+// Deploy waits up to Options.Timeout for its start. For a new outage to end, it waits up to 30 seconds.
 func Deploy(ctx context.Context, cfg Config, req DeployRequest) (DeployResult, error) {
 	d := &deploy{DeployRequest: req, cfg: cfg, key: api.DeployKey(req.Service)}
 	d.id.Tag = req.Release
@@ -111,6 +113,7 @@ type deploy struct {
 	queuedSince time.Time        // since when it waits for other rollouts
 	noted       []string         // the texts that Note has received
 
+	outageSince   time.Time // since when it waits for an outage to end
 	migrationSeen time.Time // since when it waits for the migration of another deploy
 	overridden    force.Set // by the replacement of other deploys
 
@@ -180,7 +183,10 @@ func (d *deploy) rollOut(ctx context.Context) error {
 		case other == nil && d.deployed():
 			// The release is stable already, so at most a repair is needed.
 			d.awaitObservations(ctx)
-			return d.verify(ctx)
+			if err := d.verify(ctx); err != nil {
+				return err
+			}
+			return d.checkEarlierOutage(ctx)
 		case other == nil:
 			err = d.start(ctx)
 		case idOf(*other) != d.id || other.State == api.RolloutRollingBack:
@@ -304,11 +310,12 @@ func (d *deploy) announce(ctx context.Context) error {
 // requestOnce asks the agent to start the rollout of the release, or with dryRun to plan it.
 func (d *deploy) requestOnce(ctx context.Context, dryRun bool) (r api.Rollout, err error) {
 	req := api.RolloutStartRequest{
-		Key:      d.key,
-		Value:    d.value,
-		Options:  d.options(),
-		DryRun:   dryRun,
-		SudoUser: d.SudoUser,
+		Key:          d.key,
+		Value:        d.value,
+		Options:      d.options(),
+		DryRun:       dryRun,
+		SudoUser:     d.SudoUser,
+		OutageWaited: new(d.outageWaited()),
 	}
 	req.Options.Repair = d.repair
 	err = d.withClient(ctx, func(c *Client) (err error) {
@@ -348,7 +355,10 @@ func (d *deploy) finish(ctx context.Context) error {
 
 		switch {
 		case r.State == api.RolloutPromoted && len(failedHosts(r)) == 0:
-			return d.verify(ctx)
+			if err := d.verify(ctx); err != nil || !outage.Outlasts(r) {
+				return err
+			}
+			return d.outageError(r, r.FailedShare)
 		case r.NoDriver:
 			err := d.takeOver(ctx, r)
 			if err == nil {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/deploy/rollout/outage"
 	"github.com/gossip/gossip/agent/internal/deploy/rollout/running"
 )
 
@@ -17,17 +18,22 @@ import (
 const queuePoll = time.Second
 
 // requestRollout asks the agent to start the rollout, or with dryRun to plan it. It waits while the cluster
-// is at its limit of rollouts, as after a commit that changes many services.
+// is at its limit of rollouts, as after a commit that changes many services, and during a new outage.
 // Its test is in simulation/clusters/rollouts/deploy_queue_test.go.
 func (d *deploy) requestRollout(ctx context.Context, dryRun bool) (api.Rollout, error) {
 	stableBefore := d.stable()
 	for {
+		asked := time.Now()
 		r, refusal := d.requestOnce(ctx, dryRun)
-		if !errors.Is(refusal, running.ErrLimit) {
+		switch {
+		case errors.Is(refusal, outage.ErrNew):
+			d.noteOutage(asked)
+		case errors.Is(refusal, running.ErrLimit):
+			if err := d.awaitTurn(ctx, refusal); err != nil {
+				return r, err
+			}
+		default:
 			return r, refusal
-		}
-		if err := d.awaitTurn(ctx, refusal); err != nil {
-			return r, err
 		}
 
 		// Another deploy of this service may have come during the wait.

@@ -17,7 +17,7 @@ func TestOneDoorForDeploys(t *testing.T) {
 	t.Parallel()
 	const deploy = module + "/internal/deploy"
 	// The client is part of gossip-lbsync and of the provider, so it takes only small packages.
-	forClient := []string{"bundle", "install/protocol", "rollout/force", "rollout/kind", "rollout/running"}
+	forClient := []string{"bundle", "install/protocol", "rollout/force", "rollout/kind", "rollout/outage", "rollout/running"}
 	allowed := func(file, imp string) bool {
 		dir := path.Dir(file)
 		isCommand := in(dir, "internal/cli") && strings.HasSuffix(dir, "cmd")

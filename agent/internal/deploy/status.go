@@ -33,6 +33,12 @@ func (s Session) DeployStatus(ctx context.Context, req api.DeployStatusRequest) 
 			}
 		}
 	}
+
+	if req.Requests {
+		for i, status := range list {
+			list[i].FailedShare = s.rollouts.FailedShare(ctx, status.Service)
+		}
+	}
 	return api.DeployStatusResponse{Services: list}, err
 }
 

@@ -30,9 +30,9 @@ gets traffic again when its checks pass. After a failure, all return to the rele
 each host once with 'gossip service init'.
 
 The exit code is 0 only if each host that is up, and not in maintenance, runs the release and passes its
-checks. The deploy continues if this command is interrupted. Repeating the command follows it, or repairs
-the hosts that no longer run the release. A deploy of another release replaces it. Without a release, show
-what runs where, and the last deploys.
+checks, and if fewer than half of the counted requests fail. The deploy continues if this command is
+interrupted. Repeating the command follows it, or repairs the hosts that no longer run the release. A deploy
+of another release replaces it. Without a release, show what runs where, and the last deploys.
 
   gossip deploy web v2
   gossip deploy web v2 -files ./deploy -key-file web.deploy-key

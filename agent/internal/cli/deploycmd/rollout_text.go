@@ -10,6 +10,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/cli/describe"
 	"github.com/gossip/gossip/agent/internal/cli/output"
 	"github.com/gossip/gossip/agent/internal/deploy/rollout/kind"
+	"github.com/gossip/gossip/agent/internal/deploy/rollout/outage"
 	"github.com/gossip/gossip/agent/internal/system/phrase"
 )
 
@@ -145,7 +146,8 @@ func rolloutListText(list []api.Rollout) string {
 }
 
 // rolloutResult describes the last state of a rollout. ok means that this state is the goal, that no
-// member has failed, and that a rollback has returned all members to the stable value.
+// member has failed, that a rollback has returned all members to the stable value, and that a deploy
+// has not ended in an outage.
 func rolloutResult(r api.Rollout, goal api.RolloutState, sudo string) (text string, ok bool) {
 	key := output.Clean(r.Key)
 	switch r.State {
@@ -169,7 +171,7 @@ func rolloutResult(r api.Rollout, goal api.RolloutState, sudo string) (text stri
 
 	// List the exceptions: after a rollback the members that have not returned, and after a
 	// promotion the members that were not updated, or have a note.
-	ok = r.State == goal
+	ok = r.State == goal && !outage.Outlasts(r)
 	for _, m := range r.Members {
 		notReturned := r.State == api.RolloutRolledBack && m.Phase != api.PhaseReturned && m.Phase != api.PhaseSkipped
 		plainlyUpdated := m.Phase == api.PhaseUpdated && m.Note == ""

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent/internal/deploy/rollout/decide"
+	"github.com/gossip/gossip/agent/internal/deploy/rollout/outage"
 	"github.com/gossip/gossip/agent/internal/system/life"
 )
 
@@ -21,39 +22,66 @@ const (
 )
 
 // recentResponses returns the responses that each member has just given with the stable value, or
-// nil if the request has no use for them. It can take decide.FirstCountTime and FreshCountTime.
-func (m *Manager) recentResponses(ctx context.Context, req Request) map[string]decide.Responses {
+// nil if the request has no use for them. It can take decide.FirstCountTime and FreshCountTime. It
+// returns outage.ErrNew if the client should repeat the request.
+func (m *Manager) recentResponses(ctx context.Context, req Request) (map[string]decide.Responses, error) {
 	asksHealth := req.kind().AsksHealth()
 	limitsErrors := req.kind().Deploys() || req.Options.MaxErrors != ""
 	if !limitsErrors || req.DryRun && !asksHealth {
-		return nil
+		return nil, nil
 	}
 
+	recent := m.reportedResponses(ctx, req.Options.Service)
+	var waited time.Duration
+	if req.OutageWaited != nil {
+		waited = time.Duration(*req.OutageWaited)
+	}
+
+	// The errors may be from an outage that has ended during the wait. If the key has just had another
+	// rollout, they may be from a release that is gone. Neither must excuse errors of the candidate.
+	justChanged, stillChanging := m.recentChange(req.Key)
+	outdated := waited > 0 || justChanged && (!asksHealth || decide.NeedsFreshCount(recent))
+	mayCount := asksHealth && !req.DryRun && !stillChanging
+
+	var counted map[string]decide.Responses
+	switch {
+	case outdated && mayCount:
+		counted = m.beginCount(ctx, req.Options.Service).after(ctx, decide.FreshCountTime)
+	case outdated:
+		maps.DeleteFunc(recent, func(_ string, r decide.Responses) bool { return r.Errors > 0 })
+		return recent, nil
+	case mayCount:
+		if counted = m.countOutage(ctx, req.Options.Service); counted == nil {
+			return recent, nil
+		}
+	default:
+		return recent, nil
+	}
+
+	// Only a client that repeats its request may be refused. Behind a maintenance page, nothing recovers.
+	mayWait := req.OutageWaited != nil && !req.Options.AcceptsAllErrors()
+	if mayWait && counted != nil && decide.AwaitsRecovery(recent, counted, waited) {
+		return nil, outage.ErrNew
+	}
+	return counted, nil
+}
+
+// reportedResponses returns the responses of each member during recentTime.
+func (m *Manager) reportedResponses(ctx context.Context, service string) map[string]decide.Responses {
 	recent := map[string]decide.Responses{}
-	for _, i := range m.cfg.Requests(ctx, req.Options.Service).Instances {
+	for _, i := range m.cfg.Requests(ctx, service).Instances {
 		sum := recent[i.Node]
 		requests := i.PerSecond * recentTime.Seconds()
 		sum.Total += uint64(math.Round(requests))
 		sum.Errors += uint64(math.Round(requests * i.FailedShare))
 		recent[i.Node] = sum
 	}
-
-	// If the key has just had another rollout, the errors may be from a release that is gone, and must
-	// not excuse errors of the candidate.
-	justChanged, stillChanging := m.recentChange(req.Key)
-	outdated := justChanged && (!asksHealth || decide.NeedsFreshCount(recent))
-	mayCount := asksHealth && !req.DryRun && !stillChanging
-	switch {
-	case outdated && mayCount:
-		return m.beginCount(ctx, req.Options.Service).after(ctx, decide.FreshCountTime)
-	case outdated:
-		maps.DeleteFunc(recent, func(_ string, r decide.Responses) bool { return r.Errors > 0 })
-	case mayCount:
-		if outage := m.countOutage(ctx, req.Options.Service); outage != nil {
-			return outage
-		}
-	}
 	return recent
+}
+
+// FailedShare returns api.DeployStatus.FailedShare.
+func (m *Manager) FailedShare(ctx context.Context, service string) float64 {
+	return decide.FailedShare(m.reportedResponses(ctx, service))
 }
 
 // recentChange reports whether a rollout of a key ran in the time of the recent responses, and

@@ -186,7 +186,10 @@ func (s *step) watchWave(c memberGroups, lastWave int) {
 	}
 
 	// The first of these rules that applies prolongs the watch, or stops the rollout.
-	if s.holdForLateCounts() || s.holdForErrors() || s.holdForSharedFailure() || s.holdForRequests() {
+	if s.holdForLateCounts() || s.holdForLastRequests(c.updated) {
+		return
+	}
+	if s.holdForErrors() || s.holdForSharedFailure() || s.holdForRequests() {
 		return
 	}
 	s.endWatch(c)

@@ -256,6 +256,24 @@ func (s *step) holdForLateCounts() bool {
 	return false
 }
 
+// holdForLastRequests reports whether the last watch of a deploy goes on, because it was too short to
+// show whether requests still fail. A service that had no requests before is not waited for.
+func (s *step) holdForLastRequests(updated []string) bool {
+	_, limited := s.errorShare()
+	hadRequests := s.Plan.Start.answered() && s.Plan.Requests.Total >= minErrors
+	isLast := s.Decision.Progress.Wave >= s.Plan.lastWave(s.Members)
+	if !limited || !hadRequests || !isLast {
+		return false
+	}
+
+	counted := s.timers.errors.timeline.of(updated).total()
+	if counted.Total >= minErrors || s.elapsed(s.timers.watching, FreshCountTime) {
+		return false
+	}
+	s.wait(holdRequests, "waiting for requests to the updated members")
+	return true
+}
+
 // holdForErrors reports whether the errors of a wave fail it at the end of its watch, or prolong that.
 // A few errors are all that a broken release causes on a quiet site, and a scanner causes as many.
 func (s *step) holdForErrors() bool {
@@ -305,8 +323,8 @@ func (list findings) undecided() string {
 }
 
 // toleratedShare returns the share of the latest requests that have failed, if it is above the limit,
-// and passes only because the stable value was no better. Otherwise it returns 0. The sum of the wave
-// would also have the errors of an outage that has ended meanwhile.
+// and passes only because the stable value was not clearly better. Otherwise it returns 0. The sum of
+// the wave would also have the errors of an outage that has ended meanwhile.
 func (s *step) toleratedShare(list findings) float64 {
 	limit, limited := s.errorShare()
 	if !limited {
@@ -315,7 +333,8 @@ func (s *step) toleratedShare(list findings) float64 {
 
 	f := list.pooled()
 	tolerated := (f.class == asBad || f.class == better) && f.own.share() > limit
-	if !tolerated || f.latest.share() <= limit {
+	outageWithoutVerdict := f.class != fine && f.latest.showBrokenMember()
+	if !tolerated && !outageWithoutVerdict || f.latest.share() <= limit {
 		return 0
 	}
 	return f.latest.share()

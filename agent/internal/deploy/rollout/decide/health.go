@@ -6,6 +6,7 @@ import (
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/deploy/rollout/kind"
+	"github.com/gossip/gossip/agent/internal/deploy/rollout/outage"
 )
 
 // This file asks one question at the start of a deploy or restart: is the service as a whole
@@ -147,6 +148,32 @@ func NeedsLongerCount(counted map[string]Responses) bool {
 func ShowsOutage(counted map[string]Responses) bool {
 	all := total(counted)
 	return all.Errors >= minErrors && 10*all.Errors >= 9*all.Total
+}
+
+// lastRefusal is the wait after which a start is no longer refused for an outage. The count that
+// was refused last, and the one that follows it, must end within outage.MaxWait, also if some hosts
+// answer late.
+const lastRefusal = outage.MaxWait - 3*FreshCountTime
+
+// AwaitsRecovery reports whether a start waits for an outage to end. counted has the responses of a
+// fresh count, recent those of the time before, and waited is how long the start has waited so far.
+// An outage that the recent responses show already is no short restart, and its fix must not wait.
+func AwaitsRecovery(recent, counted map[string]Responses, waited time.Duration) bool {
+	if waited == 0 {
+		return ShowsOutage(counted) && !ShowsOutage(recent)
+	}
+
+	// Without any response, the checks may have taken all hosts out of traffic.
+	recovered := total(counted).Total > 0 && !NeedsLongerCount(counted)
+	return !recovered && waited < lastRefusal
+}
+
+// FailedShare returns the share of errors in the responses of all members, or 0 if these are few.
+func FailedShare(counted map[string]Responses) float64 {
+	if all := total(counted); all.Errors >= several {
+		return all.share()
+	}
+	return 0
 }
 
 func total(byMember map[string]Responses) (all Responses) {
