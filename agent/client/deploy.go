@@ -29,6 +29,9 @@ type DeployResult struct {
 	Hosts   []api.DeployHost `json:"hosts"`
 	// Log is that of the first host on which the release has failed, if it has one.
 	Log *api.DeployLog `json:"log,omitempty"`
+	// LogDecrypted means that the host has had a release with files, so Log can have their secrets.
+	// Do not print it where the output is kept, as in CI.
+	LogDecrypted bool `json:"-"`
 	// Overridden has the guards that Options.Force has overridden: those of Rollout, and those against
 	// the abort of another deploy.
 	Overridden []api.OverriddenGuard `json:"overridden,omitempty"`
@@ -59,23 +62,25 @@ func Deploy(ctx context.Context, cfg Config, req DeployRequest) (DeployResult, e
 
 	// If a rollout has failed, fetch the log of the host on which it did.
 	var log *api.DeployLog
+	var decrypted bool
 	if err != nil && d.ownRollout != nil && ctx.Err() == nil {
-		log = d.fetchFailureLog(ctx)
+		log, decrypted = d.fetchFailureLog(ctx)
 	}
 	if d.client != nil {
 		_ = d.client.Close()
 	}
 
 	return DeployResult{
-		Service:    req.Service,
-		Release:    d.id.Tag,
-		Files:      d.id.Files,
-		Changes:    d.changes,
-		Previous:   d.previous,
-		Rollout:    d.ownRollout,
-		Hosts:      append([]api.DeployHost{}, d.status.Hosts...), // never nil
-		Log:        log,
-		Overridden: d.overriddenGuards(),
+		Service:      req.Service,
+		Release:      d.id.Tag,
+		Files:        d.id.Files,
+		Changes:      d.changes,
+		Previous:     d.previous,
+		Rollout:      d.ownRollout,
+		Hosts:        append([]api.DeployHost{}, d.status.Hosts...), // never nil
+		Log:          log,
+		LogDecrypted: decrypted,
+		Overridden:   d.overriddenGuards(),
 	}, err
 }
 

@@ -162,7 +162,7 @@ func failedHosts(r api.Rollout) []api.RolloutMember {
 // That is the host that is blamed for failed requests, or else the first host with an error. Only
 // hosts that use gossip's installer keep a log. Without a log, the result is nil. An error in
 // reading the log is only reported as a note.
-func (d *deploy) fetchFailureLog(ctx context.Context) *api.DeployLog {
+func (d *deploy) fetchFailureLog(ctx context.Context) (_ *api.DeployLog, decrypted bool) {
 	req := api.DeployLogRequest{Service: d.Service, ID: d.ownRollout.ID, Host: d.ownRollout.Blamed}
 	if failed := failedHosts(*d.ownRollout); req.Host == "" && len(failed) > 0 {
 		req.Host = failed[0].Name
@@ -172,7 +172,7 @@ func (d *deploy) fetchFailureLog(ctx context.Context) *api.DeployLog {
 		return h.Name == req.Host && h.Installer
 	})
 	if !hasInstaller {
-		return nil
+		return nil, false
 	}
 
 	var log api.DeployLog
@@ -181,6 +181,7 @@ func (d *deploy) fetchFailureLog(ctx context.Context) *api.DeployLog {
 		return err
 	})
 	if err == nil {
+		decrypted = log.Encrypted
 		log, err = d.decrypt(log)
 	}
 	if err != nil {
@@ -188,9 +189,9 @@ func (d *deploy) fetchFailureLog(ctx context.Context) *api.DeployLog {
 	}
 
 	if log.Text == "" {
-		return nil
+		return nil, false
 	}
-	return &log
+	return &log, decrypted
 }
 
 // overtakenError names the release that has replaced this one: the one that was announced later, or

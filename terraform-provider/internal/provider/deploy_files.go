@@ -115,18 +115,21 @@ func warnOfFiles(request session.DeployRequest, diags *diag.Diagnostics) {
 // logText returns a paragraph about the log of a failed release, or "". A release with files can print
 // its secrets, and CI systems keep the output of Terraform.
 func (m deployModel) logText(result session.DeployResult) string {
-	switch {
-	case result.Log == nil:
+	if result.Log == nil {
 		return ""
-	case result.Files != "":
-		return fmt.Sprintf("\n\nThe log of the release is not shown, because it can contain secrets. "+
-			"This command repeats the deploy, and shows it:\n\n  gossip deploy %s %s -files %q -key-file %q",
-			result.Service, result.Release, m.FilesDir.ValueString(), m.KeyFile.ValueString())
 	}
+
+	place := ""
+	if result.Log.File != "" {
+		place = "\n\nFor more, read " + result.Log.File + " on that host as root."
+	}
+	if result.Files != "" || result.LogDecrypted {
+		return printable(fmt.Sprintf("\n\nThe log on %s is not shown, because it can contain secrets. "+
+			"This command repeats the deploy, and shows it:\n\n  gossip deploy %s %s -files %q -key-file %q -show-log%s",
+			result.Log.Host, result.Service, result.Release, m.FilesDir.ValueString(), m.KeyFile.ValueString(), place))
+	}
+
 	// Terraform does not wrap indented lines.
 	lines := strings.NewReplacer("\r\n", "\n  ", "\n", "\n  ").Replace(strings.TrimSpace(result.Log.Text))
-	if result.Log.File != "" {
-		lines += "\n\nFor more, read " + result.Log.File + " on that host as root."
-	}
-	return printable("\n\nThe end of the log on " + result.Log.Host + ":\n\n  " + lines)
+	return printable("\n\nThe end of the log on " + result.Log.Host + ":\n\n  " + lines + place)
 }

@@ -71,6 +71,8 @@ A token for the deploys of one service:
 			fs.StringVar(&req.FilesDir, "files", "",
 				"`DIR`: encrypt and sign the files in this folder, and make them part of the release")
 			keyFile := fs.String("key-file", "", "`FILE`: deploy key of 'gossip service keygen', or - for standard input")
+			showLog := fs.Bool("show-log", false,
+				"print the decrypted log of a failure, which can have secrets (default: only on a terminal, unless CI is set)")
 			retire := fs.Bool("retire", false, "delete the release of a service that no host has")
 
 			return func(ctx context.Context, args []string) error {
@@ -98,7 +100,7 @@ A token for the deploys of one service:
 				if err := req.Check(); err != nil {
 					return cli.Usagef("%v", err)
 				}
-				return runDeploy(ctx, r, req)
+				return runDeploy(ctx, r, req, *showLog)
 			}
 		},
 	}
@@ -121,7 +123,7 @@ func checkDeployLine(fs *flag.FlagSet, args []string, undo, restart, retire bool
 	installs := hasRelease || undo || restart
 	fs.Visit(func(f *flag.Flag) {
 		rolloutOption := slices.Contains(deployOptions, f.Name)
-		onlyForInstalls := rolloutOption || slices.Contains([]string{"force", "dry-run", "files", "key-file"}, f.Name)
+		onlyForInstalls := rolloutOption || slices.Contains([]string{"force", "dry-run", "files", "key-file", "show-log"}, f.Name)
 		switch {
 		case f.Name == "id" && !undo:
 			err = cli.Usagef("-id requires -undo")
@@ -165,7 +167,7 @@ type deployReport struct {
 }
 
 // runDeploy runs a deploy, and prints its progress and result. JSON is also printed after a failure.
-func runDeploy(ctx context.Context, r cli.Request, req client.DeployRequest) error {
+func runDeploy(ctx context.Context, r cli.Request, req client.DeployRequest, showLog bool) error {
 	// Connect once beforehand, because the errors of WithAgent name the remedy.
 	cfg, err := r.Config()
 	if err == nil {
@@ -186,6 +188,10 @@ func runDeploy(ctx context.Context, r cli.Request, req client.DeployRequest) err
 	err = explainDeployError(ctx, err, cfg, req.Service)
 	if *r.Format == cli.FormatText {
 		fmt.Fprint(r.Env.Stderr, overriddenText(result.Overridden, req.DryRun))
+	}
+
+	if result.LogDecrypted && !showLog && !readAtTerminal(*r.Format, isTerminal(r.Env.Stderr), r.Env.Getenv) {
+		result.Log.Text = ""
 	}
 
 	report := deployReport{OK: err == nil, DeployResult: result}
