@@ -57,6 +57,7 @@ type RolloutOptions struct {
 	PauseAfter int `json:"pause_after,omitempty"`
 	// MaxErrors is the share of requests with 5xx or no answer, such as "5%", above which updated members
 	// fail, if they also have twice the share of the others. It requires Service. HAProxy counts them.
+	// With Service, the default is "5%", except in the undo of a rollout that is no deploy.
 	// With "100%", failed requests fail no member, and need not be counted.
 	MaxErrors string `json:"max_errors,omitempty"`
 	// Force overrides the guards of traffic and data. Rollout.Overridden names those that applied.

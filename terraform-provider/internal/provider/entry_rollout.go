@@ -106,7 +106,8 @@ func rolloutAttributes() map[string]schema.Attribute {
 		"pause_after": optionalCount("Number of the wave after which the rollout waits for approval. The apply waits, up to "+
 			"its timeout, until `gossip rollout resume` gives it.", 1),
 		"max_errors": optionalString("Share of requests with 5xx or no answer, such as `5%`, above which an updated member fails, if it " +
-			"also has twice the share of the others. Requires `service` and HAProxy."),
+			"also has twice the share of the others. Requires `service` and HAProxy. Defaults to `5%` there; " +
+			"`100%` turns the test off."),
 		"force": optionalBool("Whether to continue where the rollout would refuse or pause to protect traffic. Defaults to `false`."),
 	}
 }

@@ -101,7 +101,8 @@ func rolloutFlags(fs *flag.FlagSet) *api.RolloutOptions {
 		}
 		return nil
 	})
-	fs.StringVar(&o.MaxErrors, "max-errors", "", "`N%`: fail if HAProxy counts a larger share of errors for updated members")
+	fs.StringVar(&o.MaxErrors, "max-errors", "",
+		"`N%`: fail if HAProxy counts a larger share of errors for updated members (default 5% with -service)")
 	fs.BoolVar(&o.Force, "force", false, forceRolloutUsage)
 
 	duration("watch", "time for which updated members must stay healthy after each wave (default 10s)", func(d api.Duration) {

@@ -26,7 +26,7 @@ const (
 // returns outage.ErrNew if the client should repeat the request.
 func (m *Manager) recentResponses(ctx context.Context, req Request) (map[string]decide.Responses, error) {
 	asksHealth := req.kind().AsksHealth()
-	limitsErrors := req.kind().Deploys() || req.Options.MaxErrors != ""
+	limitsErrors := decide.HasDefaultLimit(req.kind(), req.Options) || req.Options.MaxErrors != ""
 	if !limitsErrors || req.DryRun && !asksHealth {
 		return nil, nil
 	}

@@ -230,7 +230,7 @@ func (m *Manager) Repeating(key, id string, version *uint64) (Request, error) {
 		Value:   e.Value,
 		Flags:   e.Flags,
 		If:      version,
-		Options: m.withoutLostMembers(r.Plan.Options),
+		Options: m.withoutLostMembers(r.Plan.StatedOptions()),
 	}
 	req.Options.Force = false
 	req.Options.Repair = false

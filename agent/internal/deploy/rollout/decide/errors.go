@@ -13,13 +13,19 @@ import (
 // This file has what a driver does about failed requests: it fails a wave, watches it longer, or warns.
 // TestMaxErrors in hold_test.go tests the limit, and the warning about fewer than 20 requests.
 
-// deployErrors is the error limit of a deploy that has none in its options.
-const deployErrors = "5%"
+// defaultErrors is the error limit of a rollout that has none in its options.
+const defaultErrors = "5%"
+
+// HasDefaultLimit reports whether a rollout has an error limit without the option. Requests are
+// counted by service. The undo of a plain rollout has none, because any failure would roll it back.
+func HasDefaultLimit(k kind.Kind, o api.RolloutOptions) bool {
+	return k.Deploys() || k == kind.Plain && o.Service != ""
+}
 
 // ErrorLimit returns the max-errors that applies, or "".
 func (p *Plan) ErrorLimit() string {
-	if p.Options.MaxErrors == "" && p.Kind().Deploys() && !p.AcceptsAllErrors {
-		return deployErrors
+	if p.Options.MaxErrors == "" && HasDefaultLimit(p.Kind(), p.Options) && !p.AcceptsAllErrors {
+		return defaultErrors
 	}
 	return p.Options.MaxErrors
 }
@@ -31,6 +37,12 @@ func (p *Plan) StatedOptions() api.RolloutOptions {
 		o.MaxErrors = "100%"
 	}
 	return o
+}
+
+// ExpectsCounts reports whether it is worth a warning that no load balancer counts requests. Many plain
+// rollouts change services that have no pages.
+func (p *Plan) ExpectsCounts() bool {
+	return p.ErrorLimit() != "" && !p.Kind().Undoes() && (p.Kind().Deploys() || p.Options.MaxErrors != "")
 }
 
 // RequiresCounts reports whether the rollout must not go on if the error limit cannot judge it.
@@ -214,7 +226,7 @@ func (s *step) failErrors(list findings) bool {
 		f.subject, f.describeOwn(), s.Plan.ErrorLimit(), f.describeComparison())
 	allFail := list.pooled().own.Errors == list.pooled().own.Total
 	mayBeExpected := f.othersFail || allFail && !f.othersWork
-	if s.Plan.Kind().AsksHealth() && mayBeExpected {
+	if !s.Plan.Kind().Restores() && mayBeExpected {
 		cause += "; if errors are expected, as behind a maintenance page or while both releases run, " +
 			"use -max-errors 100%"
 	}
@@ -304,7 +316,9 @@ func (s *step) whyUntested() string {
 	switch {
 	case sum(e.updated, updated).Total >= minRequests:
 		return ""
-	case s.Plan.Kind() == kind.Undo && (len(e.last) == 0 || s.endsOutage()): // it requires neither counters nor a watch
+	case len(e.last) == 0 && !s.Plan.ExpectsCounts():
+		return ""
+	case s.Plan.Kind() == kind.Undo && s.endsOutage(): // it has no watch
 		return ""
 	case e.problem != "":
 		return e.problem
@@ -371,7 +385,7 @@ func (s *step) errorWarnings() (warnings []string) {
 	if why == "" || planHasWarned {
 		return warnings
 	}
-	if s.Plan.Kind().Deploys() { // its user may not know the option
+	if s.Plan.Kind().Deploys() || s.Plan.Options.MaxErrors == "" { // its user may not know the option
 		return append(warnings, fmt.Sprintf("the error rate of wave %d was not tested: %s", p.Wave, why))
 	}
 	return append(warnings, fmt.Sprintf("max-errors could not judge wave %d: %s", p.Wave, why))

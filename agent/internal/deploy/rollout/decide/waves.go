@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/deploy/rollout/kind"
 	"github.com/gossip/gossip/agent/internal/system/phrase"
 )
 
@@ -113,10 +114,12 @@ func (p *Plan) Warn(readers []string) {
 			"members that are not selected have a handler or template for the key, and get the value "+
 				"at the promotion, all at once and without a drain: "+phrase.Some(others))
 	}
-	if len(others) == len(readers) {
-		p.Warnings = append(p.Warnings,
-			fmt.Sprintf("no selected member reports a handler or template for %q; check the key", p.Key))
-	}
+}
+
+// ChangesUnknownKey reports whether the key of a plain rollout is likely mistyped: it is new, and
+// nothing would run. A key that exists may be read by programs, such as consul-template.
+func (p *Plan) ChangesUnknownKey() bool {
+	return p.Kind() == kind.Plain && p.Created == 0 && !p.Handled
 }
 
 // sortMembers puts the members into the order of their update, group by group:

@@ -15,6 +15,7 @@ const (
 	RollbackKey     Guard = "rollback-key"
 	UnselectedHosts Guard = "unselected-hosts"
 	UnknownCheck    Guard = "unknown-check"
+	UnknownKey      Guard = "unknown-key"
 
 	PausedRollout Guard = "paused-rollout"
 	LastInstance  Guard = "last-instance"
@@ -96,6 +97,11 @@ var table = []row{
 		UnknownCheck, traffic,
 		"the check in -ignore-check exists on none of the selected hosts",
 		"correct the name of the check",
+	},
+	{
+		UnknownKey, traffic,
+		"the key of a rollout does not exist, and no selected host has a handler or template for it",
+		"correct the key, or write its first value without a rollout",
 	},
 
 	// The driver waits, pauses or rolls back.
