@@ -3,14 +3,12 @@ package rollout
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/deploy/bundle"
 	"github.com/gossip/gossip/agent/internal/deploy/rollout/decide"
-	"github.com/gossip/gossip/agent/internal/deploy/rollout/force"
 	"github.com/gossip/gossip/agent/internal/deploy/rollout/kind"
 	"github.com/gossip/gossip/agent/internal/system/phrase"
 	"github.com/gossip/gossip/agent/internal/view"
@@ -57,14 +55,6 @@ func (m *Manager) arrange(
 	}
 	if req.kind() == kind.Repair {
 		o = forRepair(o, selected, hosts)
-	}
-
-	// If another site fails over to this service, only the user knows how long its requests take.
-	// So refuse the default drain time, except with force or in an undo.
-	warnings := m.cfg.FailoverWarnings(o.Service)
-	defaultDrain := !o.NoDrain && !req.drainStated
-	if len(warnings) > 0 && defaultDrain && !emergency && !req.overrides(force.Failover) {
-		return nil, errors.New(warnings[0])
 	}
 
 	m.addLastReports(req.Key, selected)
@@ -115,7 +105,6 @@ func skipHostsInMaintenance(selected []decide.Selected, hosts []api.DeployHost) 
 func (req *Request) forDeploy() {
 	if req.kind().Deploys() {
 		req.Options.NoDrain = false
-		req.drainStated = req.Options.Drain != nil
 	}
 }
 

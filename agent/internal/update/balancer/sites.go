@@ -32,6 +32,9 @@ const (
 // failover is a service that another site sends to this one, or a pattern "PREFIX*" for many.
 type failover struct{ site, service string }
 
+// overflow stands for the failovers beyond maxFailovers, of whichever sites. It covers all services.
+var overflow = failover{site: "*", service: api.AnyService}
+
 // RecordFailovers publishes the services that another site sends here now. Invalid names are ignored.
 // exported has the names and patterns of the gateway's scope.
 func (b *Balancers) RecordFailovers(site string, services, exported []string) {
@@ -48,9 +51,13 @@ func (b *Balancers) RecordFailovers(site string, services, exported []string) {
 		for _, service := range b.namesToRecord(failover{site, name}, exported) {
 			f := failover{site, strings.ToLower(service)}
 			_, known := b.failovers[f]
-			hasRoom := len(b.failovers) < maxFailovers
-			if known || (hasRoom && validService(f.service)) {
+			switch {
+			case !known && !validService(f.service):
+				// The name is ignored.
+			case known || len(b.failovers) < maxFailovers:
 				b.failovers[f] = now
+			default:
+				b.failovers[overflow] = now
 			}
 		}
 	}
@@ -128,9 +135,13 @@ func (b *Balancers) FailoverWarnings(service string) (warnings []string) {
 	})
 
 	for _, site := range set(sites) {
-		warnings = append(warnings, fmt.Sprintf(
-			"the site %s has failed over to %s in this site, and its load balancers cannot confirm "+
-				"a drain; set -drain to at least 5s plus the longest request", printable(site), service))
+		cause := fmt.Sprintf("the site %s has failed over to %s in this site, and its", printable(site), service)
+		if site == overflow.site {
+			cause = fmt.Sprintf("other sites have failed over to more than %d services in this site, "+
+				"which may include %s, and their", maxFailovers, service)
+		}
+		warnings = append(warnings,
+			cause+" load balancers cannot confirm a drain; set -drain to at least 5s plus the longest request")
 	}
 	return warnings
 }
