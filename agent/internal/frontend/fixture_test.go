@@ -144,9 +144,9 @@ func (f *fixture) dial(token string) *client.Client {
 // roll completes a rollout for a service, and returns its ID.
 func (f *fixture) roll(key, service, value string) string {
 	c := f.dial(f.writer)
-	r, err := c.RolloutStart(f.Context(), api.RolloutStartRequest{
-		Key: key, Value: []byte(value), Options: api.RolloutOptions{Service: service, NoDrain: true, Watch: new(api.Duration)},
-	})
+	options := api.RolloutOptions{Service: service, NoDrain: true, Watch: new(api.Duration)}
+	options.Force = true // the key may be new, and have no handler
+	r, err := c.RolloutStart(f.Context(), api.RolloutStartRequest{Key: key, Value: []byte(value), Options: options})
 	for err == nil && !r.State.Ended() {
 		_, _ = f.agent.CheckUpdate(f.Context(), api.CheckUpdateRequest{ID: service + "-ttl", Status: "passing"})
 		r, err = c.RolloutStatus(f.Context(), api.RolloutStatusRequest{ID: r.ID, After: r.Revision, Wait: 20 * time.Millisecond})

@@ -100,6 +100,7 @@ func (f *fixture) failRollout(name, secret string, phase api.RolloutPhase) {
 
 	c := f.dial(f.writer)
 	options := api.RolloutOptions{Service: name, NoDrain: true, Timeout: api.Duration(3 * time.Second), Watch: new(api.Duration(time.Minute))}
+	options.Force = true // the key is new, and has no handler
 	r, err := c.RolloutStart(f.Context(), api.RolloutStartRequest{Key: key, Value: []byte("bad"), Options: options})
 	for err == nil && !r.State.Ended() {
 		fails.Store(fails.Load() || r.Unchanged > 0) // it has passed, and has no handler for the key

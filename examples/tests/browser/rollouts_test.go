@@ -82,7 +82,7 @@ func TestRolloutNeedsTheLevelWrite(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "tokens")
 	token := run(t, "token", "new", "deploy", "-level=write", "-tokens-file="+file)
 	agents := start(t, []string{"a"}, "-tag=role=web", "-tokens-file="+file, "-default-level=read")
-	agents[0].rollOut(t, "release", "v1", "1h", "-rpc-auth="+token)
+	agents[0].rollOut(t, "release", "v1", "1h", "-force", "-rpc-auth="+token)
 	p := open(t, agents[0].url()+"ui/#/rollouts")
 	p.click("release")
 	p.sees("The key did not exist before", "(no value) → v1", "by deploy on a", "Watching wave 1", "This session may not change rollouts")

@@ -2,8 +2,12 @@ package compat
 
 import (
 	"context"
+	"fmt"
 	"net/http"
+	"regexp"
+	"strconv"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -53,12 +57,81 @@ func TestStoredFailedShare(t *testing.T) {
 		h.startShopProxy()
 		stopSync := h.syncShopProxy()
 		h.requestShop()
-		h.deploy(writer, "v2", "-watch=4s", "-format=json").ok(t, `"failed_share": 1`)
+		if r := h.deploy(writer, "v2", "-watch=4s", "-format=json"); !strings.Contains(r.stdout, `"failed_share": 1`) {
+			t.Fatalf("want the share of failed requests from %v", r)
+		}
 		stopSync()
 
 		changeAll(reader, hosts...)
 		h.await("rollout status -format=json "+shopKey, `"failed_share": 1`)
 	})
+}
+
+// A job restarts the database just before its deploy. Only a client and a driver of this version wait
+// for that. With the others, the deploy starts at once, as it did.
+func TestMixedDeployDuringAnOutage(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		client, driver *build
+		outage         time.Duration
+		code           int
+		want           string
+	}{
+		"restart":        {tree, tree, 8 * time.Second, 1, "shop keeps v1"},
+		"long outage":    {tree, tree, time.Hour, 1, "v2 is the release of shop, but requests still fail"},
+		"earlier driver": {tree, previous, time.Hour, 1, "v2 is the release of shop, but requests still fail"},
+		"earlier client": {previous, tree, time.Hour, 0, "Requests still fail"},
+	} {
+		parallel(t, name, func(t *testing.T) {
+			h := newCluster(t, nil, c.driver)[0]
+			var outageEnds atomic.Int64
+			h.addShopWithPages(func(release, path string) bool {
+				return path == "/" && (release == "v2" || time.Now().UnixNano() < outageEnds.Load())
+			})
+			h.await("resolve -short shop.service", h.ip)
+			h.cli("kv", "put", "-wait=50s", shopKey, "v1").ok(t)
+			h.startShopProxy()
+			h.syncShopProxy()
+			h.requestShop()
+			eventually(t, func() error { return h.hasRequestRate(40) })
+
+			outageEnds.Store(time.Now().Add(c.outage).UnixNano())
+			r := h.deploy(c.client, "v2", "-watch=4s")
+			if r.code != c.code || !strings.Contains(r.stdout+r.stderr, c.want) {
+				t.Errorf("want the code %d and %q from %v", c.code, c.want, r)
+			}
+		})
+	}
+}
+
+// hasRequestRate returns an error unless HAProxy has counted some requests a second for shop.
+func (h *host) hasRequestRate(perSecond float64) error {
+	r := h.cli("why", "-service", "shop", "-format=json")
+	found := regexp.MustCompile(`"per_second": ([\d.]+)`).FindStringSubmatch(r.stdout)
+	if found != nil {
+		if rate, err := strconv.ParseFloat(found[1], 64); err == nil && rate >= perSecond {
+			return nil
+		}
+	}
+	return fmt.Errorf("want %v requests a second from %v", perSecond, r)
+}
+
+func TestRolloutStopsForItsKeyOrItsErrors(t *testing.T) {
+	t.Parallel()
+	h := newCluster(t, nil, tree)[0]
+	h.addShopWithPages(func(release, path string) bool { return release == "v2" && path == "/" })
+	h.await("resolve -short shop.service", h.ip)
+	h.cli("kv", "put", "-wait=50s", shopKey, "v1").ok(t)
+	h.startShopProxy()
+	h.syncShopProxy()
+	h.requestShop()
+
+	for key, want := range map[string]string{"deploy/shop/relaese": "does not exist", shopKey: "more than 5%"} {
+		r := h.cli("rollout", "start", key, "v2", "-service=shop", "-no-drain", "-watch=4s")
+		if r.code != 1 || !strings.Contains(r.stderr, want) {
+			t.Errorf("want %q from %v", want, r)
+		}
+	}
 }
 
 // startShopProxy puts HAProxy in front of shop.

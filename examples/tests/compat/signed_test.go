@@ -92,11 +92,42 @@ func TestMixedSignedDeploy(t *testing.T) {
 		must(t, os.Mkdir(h.dir+"/etc/shop", 0o755))
 		h.cli("service", "init", "shop", "-port=19004", "-dir=/etc/shop", "-run=/var/lib/shop/install", "-key-file=shop.host-key").ok(t)
 		h.deploy(client, "v1", h.signed("one")...).ok(t)
-		if r := h.deploy(client, "bad", h.signed("two")...); r.code != 1 || !strings.Contains(r.stdout+r.stderr, "no such release") {
+		options := h.signed("two")
+		if client == tree {
+			options = append(options, "-show-log")
+		}
+		if r := h.deploy(client, "bad", options...); r.code != 1 || !strings.Contains(r.stdout+r.stderr, "no such release") {
 			t.Errorf("want the error of the install from %v", r)
 		}
 		same(t, "the password", "one", read(t, h.dir, "etc/shop/password"))
 	})
+}
+
+// The log of a release with files can have its passwords, and a job keeps the output of the command.
+func TestDecryptedLogStaysOutOfJobs(t *testing.T) {
+	requireSandbox(t)
+	t.Parallel()
+	h := newInstallerHost(t, tree)
+	const logLine = "no such release"
+	expect := func(r result, shown bool) {
+		t.Helper()
+		out := r.stdout + r.stderr
+		if r.code != 1 || strings.Contains(out, logLine) != shown || !strings.Contains(out, h.name+" failed") {
+			t.Errorf("want the cause, and the log only if %t, from %v", shown, r)
+		}
+	}
+
+	must(t, os.Mkdir(h.dir+"/etc/shop", 0o755))
+	h.cli("service", "init", "shop", "-port=19004", "-dir=/etc/shop", "-run=/var/lib/shop/install", "-key-file=shop.host-key").ok(t)
+	h.deploy(tree, "v1").ok(t)
+	expect(h.deploy(tree, "bad"), true) // the host has had no files yet
+
+	h.deploy(tree, "v1", h.signed("one")...).ok(t)
+	files := h.signed("two")
+	expect(h.deploy(tree, "bad", files...), false)
+	expect(h.deploy(tree, "bad", append(files, "-format=json")...), false)
+	expect(h.deploy(tree, "bad", append(files, "-show-log")...), true)
+	expect(h.deploy(tree, "bad", append(files, "-show-log", "-format=json")...), true)
 }
 
 // The ID of the files is in the state. With another one, an upgrade of the provider would deploy.

@@ -178,11 +178,35 @@ func TestSmokeWithPreviousDriver(t *testing.T) {
 	stops(driver.cli("deploy", "shop", "-undo"), "v1\nv2\nv1\nv3\nv1\nv3\n", "v1\nv3\n")
 }
 
+// A host of this version tests / by default, whichever version drives the deploy. One of the last
+// release does not, so the deploy may get past it.
+func TestMixedDefaultSmokeTest(t *testing.T) {
+	bothWays(t, func(t *testing.T, first, second *build) {
+		hosts := newCluster(t, nil, first, second)
+		driver := hosts[0]
+		for _, h := range hosts {
+			h.addShopWithMeta(object{}, func(release, path string) bool { return release == "v2" && path == "/" })
+			driver.await("resolve -short shop.service", h.ip)
+		}
+		driver.deploy(first, "v1").ok(t)
+
+		if r := driver.deploy(first, "v2"); r.code != 1 || !strings.Contains(r.stderr, "the smoke test of / gets 500") {
+			t.Fatalf("want the error of the smoke test from %v", r)
+		}
+		driver.deploy(first, "v3").ok(t, "shop runs v3 on 2 hosts")
+		driver.cli("deploy", "shop", "-undo").ok(t, "shop runs v1 on 2 hosts")
+	})
+}
+
 const smokePath = "/products"
 
 // addShopWithPages registers shop with an HTTP check and a smoke test, and serves its pages. fails
 // gets the release that was installed last.
 func (h *host) addShopWithPages(fails func(release, path string) bool) {
+	h.addShopWithMeta(object{"gossip-smoke": smokePath}, fails)
+}
+
+func (h *host) addShopWithMeta(meta object, fails func(release, path string) bool) {
 	h.servePages(func(w http.ResponseWriter, r *http.Request) {
 		text, _ := os.ReadFile(filepath.Join(h.dir, "installs")) // the first deploy creates it
 		installs := strings.Fields(string(text))
@@ -194,7 +218,7 @@ func (h *host) addShopWithPages(fails func(release, path string) bool) {
 	definition := object{
 		"name":  "shop",
 		"port":  19005,
-		"meta":  object{"gossip-smoke": smokePath},
+		"meta":  meta,
 		"check": object{"http": "/health", "interval": "1s"},
 	}
 	h.cli("service", "register", write(h.t, h.dir, "shop.json", encode(h.t, object{"service": definition}))).ok(h.t)

@@ -47,6 +47,7 @@ func (a *app) awaitSickBaseline() {
 // It goes first, because a drain of the other would leave no host that works.
 func (a *app) stuckHost() {
 	a.setUp(failingService("v2", 30))
+	a.skipSmokeTest()
 	a.balance("")
 	for _, stuck := range []struct {
 		host    string
@@ -65,6 +66,7 @@ func (a *app) stuckHost() {
 // worseFix begins with so many errors that their share cannot double.
 func (a *app) worseFix() {
 	a.setUp(failingService("v2", 100))
+	a.skipSmokeTest()
 	a.balance("")
 	a.failPages(58, a.hosts...)
 	a.awaitSickBaseline()

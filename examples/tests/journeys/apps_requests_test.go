@@ -5,6 +5,7 @@ import "time"
 // hangingRelease passes its check, and answers nothing else. Then a host loses its container.
 func (a *app) hangingRelease() {
 	a.setUp(webService)
+	a.skipSmokeTest()
 	a.balance("")
 	second := a.untouched(a.name, web2)
 	a.deploy(1, "hangs", "keeps v1", "answer", "waiting for a lock")

@@ -145,6 +145,12 @@ func (a *app) setUp(services string) {
 	a.deploy(0, "v1 -watch 1s")
 }
 
+// skipSmokeTest leaves it to the counted requests to show that pages fail.
+func (a *app) skipSmokeTest() {
+	a.Helper()
+	a.onAll(initApp + " -smoke /health")
+}
+
 func (a *app) deploy(code int, arguments string, words ...string) string {
 	a.Helper()
 	return a.ends(code, "sudo gossip deploy "+a.name+" "+arguments, words...)

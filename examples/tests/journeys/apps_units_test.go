@@ -38,7 +38,7 @@ func (a *app) failedFirstDeploy() {
 		{"missing", "", "404"},
 		{"v1", "echo 'echo unknown color; exit 1' >settings", "unknown color"},
 	} {
-		p.ends(1, p.branch(bad.edit).command(bad.tag), bad.cause)
+		p.ends(1, p.branch(bad.edit).commandWithLog(bad.tag), bad.cause)
 		a.await(outside, "curl -fsS http://web-1:8080/", "v1")
 		kept()
 	}

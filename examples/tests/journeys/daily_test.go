@@ -84,7 +84,7 @@ func (d *dailyWork) provide() {
 
 func (d *dailyWork) deploy(code int, tag string, words ...string) {
 	d.Helper()
-	d.endsOn(outside, code, d.login+"gossip deploy shop "+tag+" -files deploy -key-file shop.deploy-key -watch 3s", words...)
+	d.endsOn(outside, code, d.login+"gossip deploy shop "+tag+" -files deploy -key-file shop.deploy-key -show-log -watch 3s", words...)
 }
 
 // assetsInImages shows that the load finds the fault that the recipe prevents.

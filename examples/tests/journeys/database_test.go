@@ -58,7 +58,7 @@ func (s *shop) leakingRelease() {
 	p := s.pipeline("shop")
 	s.noneFailed(s.load.until(time.Now().Add(baselineTime)))
 	defer s.untouched("shop", web2)()
-	p.ends(1, p.command("v3"), "healthy at the start", "keeps v2", "too many connections")
+	p.ends(1, p.commandWithLog("v3"), "healthy at the start", "keeps v2", "too many connections")
 	s.settlesOn("v2")
 
 	s.run(web2, "docker logs shop-web-1 2>&1 | grep -c 'too many connections'")
@@ -125,7 +125,7 @@ func (s *shop) blockedMigration() {
 	p := s.pipeline("shop")
 	s.exhaustDatabase()
 	kept := s.unchanged("docker inspect -f '{{.Id}} {{.State.StartedAt}}' shop-web-1", web1, web2)
-	p.ends(1, p.command("v4"), "keeps v3", "too many connections", "migrations.md#if-a-migration-fails")
+	p.ends(1, p.commandWithLog("v4"), "keeps v3", "too many connections", "migrations.md#if-a-migration-fails")
 	kept()
 
 	withoutMigration := p.branch("sed -i -e '/^  migrate:/,/command/d' -e /depends_on/d compose.yaml")

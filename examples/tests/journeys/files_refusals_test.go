@@ -42,7 +42,7 @@ func (f *files) damagedEnvFiles() {
 		`printf 'PASSWORD="hunter2\nOTHER=1\n' >>settings.env`:  "/srv/web/settings.env, line 2: a quote is not closed",
 		"echo PASSWORD=hunter2 | iconv -t UTF-16 >settings.env": "/srv/web/settings.env, line 1: the file is UTF-16",
 	} {
-		out := f.endsOn(outside, 1, f.ci.job(f.ci.branch(edit).command("v3")), cause)
+		out := f.endsOn(outside, 1, f.ci.job(f.ci.branch(edit).commandWithLog("v3")), cause)
 		if strings.Contains(strings.ReplaceAll(out, `\x00`, ""), "hunter2") {
 			f.Error("the job has printed the password")
 		}

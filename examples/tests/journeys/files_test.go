@@ -214,7 +214,7 @@ func (f *files) nginxFiles() {
 	fails := func(mistake, cause, answer string) {
 		defer p.keeps(site.hosts...)()
 		defer f.unchanged("systemctl show -P InvocationID nginx", web2)()
-		p.ends(1, p.branch("echo '"+mistake+"' >>site.conf").command("bad"), web1, cause)
+		p.ends(1, p.branch("echo '"+mistake+"' >>site.conf").commandWithLog("bad"), web1, cause)
 		site.serves(answer)
 	}
 	fails("mistake;", "unknown directive", "first")

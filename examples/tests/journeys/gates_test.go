@@ -31,6 +31,7 @@ func (c *cluster) emergencies() {
 	)
 	s.run(web2, "sudo mkdir /srv/shop; sudo mount -t tmpfs -o size=256k,mode=755 none /srv/shop")
 	s.startWithFiles("v2")
+	s.initHosts("-smoke /health") // so that only the counted requests show pages that fail
 	s.startHAProxy()
 	s.load = s.startLoadEvery(2*time.Second, shopPage)
 	s.take([]step{
@@ -40,7 +41,7 @@ func (c *cluster) emergencies() {
 	})
 }
 
-// startWithFiles sets up the service shop without a smoke test, and deploys its first release.
+// startWithFiles sets up the service shop without -smoke, and deploys its first release.
 func (s *shop) startWithFiles(tag string) {
 	s.prepareCI()
 	p := s.pipeline("shop")
@@ -132,7 +133,7 @@ func (s *shop) fixMeetsFullDisk() {
 	s.run(db, shopQuery("ALTER USER shop PASSWORD 'second'; SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = 'shop'"))
 	s.run(web2, "! sudo cp /dev/zero /srv/shop/filler")
 	p.run("sed -i '/^DATABASE_PASSWORD=/s/=.*/=second/' deploy/shop/secrets.env")
-	p.ends(1, p.command("v1"), "is paused", "no space left", "a rollback would return web-1")
+	p.ends(1, p.commandWithLog("v1"), "is paused", "no space left", "a rollback would return web-1")
 	p.ends(1, p.command("v2"), "has repaired web-1", "-force")
 	s.shows("v1", web1)
 
@@ -145,7 +146,7 @@ func (s *shop) fixMeetsFullDisk() {
 func (s *shop) undoToLockedPassword() {
 	p := s.pipeline("shop")
 	defer s.untouched("shop", web2)()
-	p.ends(1, "gossip deploy shop -undo -key-file shop.deploy-key",
+	p.ends(1, "gossip deploy shop -undo -key-file shop.deploy-key -show-log",
 		"web-1 failed", "gossip deploy shop v1 -files", "password authentication failed")
 	s.shows("v1", web1, web2)
 	s.load.excuse("the first host had the old password")
@@ -155,7 +156,7 @@ func (s *shop) quietSite() {
 	p := s.pipeline("shop")
 	defer s.untouched("shop", web2)()
 	const exception, file = "the price list is missing", "/var/lib/gossip-install/shop.log"
-	p.ends(1, p.command("v3"), "watching wave 1 for up to", "keeps v1", "web-1 failed", exception, file)
+	p.ends(1, p.commandWithLog("v3"), "watching wave 1 for up to", "keeps v1", "web-1 failed", exception, file)
 	s.load.excuse("the first host had v3")
 	s.run(web1, fmt.Sprintf("sudo grep '%s' %s; ! cat %[2]s", exception, file))
 	s.shows("v1", web1, web2)

@@ -63,6 +63,9 @@ func (p pipeline) command(tag string) string {
 	return fmt.Sprintf("gossip deploy %[1]s %s -files %s -key-file %[1]s.deploy-key", p.service, tag, p.files)
 }
 
+// commandWithLog is command for a deploy whose log the test reads.
+func (p pipeline) commandWithLog(tag string) string { return p.command(tag) + " -show-log" }
+
 // deploy edits the files, and deploys them with a short watch.
 func (p pipeline) deploy(tag, edit string) {
 	p.c.Helper()

@@ -26,7 +26,7 @@ func (s *shop) changeToFiles() {
 		{"sed -i /^SECRET_KEY/d secrets.env; touch added", "KeyError"},
 		{`sed -i 's/python3 -m django migrate/printenv SECRET_KEY MISSING/' compose.yaml`, s.secretOf("SECRET_KEY")},
 	} {
-		p.ends(1, p.branch(bad[0]).command(tag), web1, "keeps "+tag, "migrate has exited with 1", bad[1])
+		p.ends(1, p.branch(bad[0]).commandWithLog(tag), web1, "keeps "+tag, "migrate has exited with 1", bad[1])
 		kept()
 		s.serves()
 	}
@@ -47,7 +47,7 @@ func (s *shop) wrongPasswordInFiles() {
 	defer p.keeps(web1, web2)()
 	defer s.untouched("api", web2)()
 	wrong := p.branch("sed -i 's/^DATABASE_PASSWORD=/&wrong/' secrets.env")
-	p.ends(1, wrong.command(s.releases["api"]), web1, "smoke test", "password authentication failed")
+	p.ends(1, wrong.commandWithLog(s.releases["api"]), web1, "smoke test", "password authentication failed")
 }
 
 // newPasswordInFiles also adds a variable to the Compose file. Then Redis drops its other passwords, so

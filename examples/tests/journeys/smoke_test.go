@@ -14,7 +14,7 @@ const nginxPage = "https://nginx.example.com/?get?close"
 const failedSmokeTest = "web-1 failed: the smoke test of / gets 500"
 
 // TestSmoke has the shop behind HAProxy and nginx at once. Each mistake passes the check. No
-// request may fail, so the counters of HAProxy cannot be what stops it.
+// request may fail, so the counters of HAProxy cannot be what stops it. The first steps have no -smoke.
 func TestSmoke(t *testing.T) {
 	runJourney(t, func(c *cluster) {
 		s := c.newShop()
@@ -25,7 +25,6 @@ func TestSmoke(t *testing.T) {
 		s.inFolder("sed -i 's/shop.example.com/& nginx.example.com/' deploy/shop/compose.yaml", outside)
 		s.startWithFiles("v1")
 		s.startNginx()
-		s.addSmokeTest()
 		s.startHAProxy()
 
 		s.load = s.startLoadEvery(2*lightInterval, shopURL, nginxPage)
@@ -47,17 +46,6 @@ func (s *shop) startNginx() {
 	s.await(outside, "curl -fsS "+nginxPage, "release v1")
 }
 
-// addSmokeTest follows the advice of a deploy that has only nginx, which counts no requests.
-func (s *shop) addSmokeTest() {
-	p := s.pipeline("shop")
-	plan := p.command("v2") + " -dry-run"
-	p.ends(0, plan, "add -smoke")
-
-	defer s.untouched("shop", web1, web2)()
-	s.initHosts("-smoke /")
-	s.await(outside, p.job(plan+" >plan 2>&1; ! grep -e -smoke plan"), "")
-}
-
 // stopsAtSmokeTest expects that a command leaves both hosts with their release and their files.
 func (s *shop) stopsAtSmokeTest(command, cause string) {
 	s.Helper()
@@ -74,7 +62,7 @@ func (s *shop) stopsAtSmokeTest(command, cause string) {
 }
 
 func (s *shop) pagesFail() {
-	s.stopsAtSmokeTest(s.pipeline("shop").command("v3"), "the price list is missing")
+	s.stopsAtSmokeTest(s.pipeline("shop").commandWithLog("v3"), "the price list is missing")
 }
 
 // wrongSecret gives the migration its own file of secrets, or it would find the mistake first.
@@ -82,7 +70,7 @@ func (s *shop) wrongSecret() {
 	wrong := s.pipeline("shop").branch(`cp secrets.env migrate.env
 		sed -i '/django migrate/a\    env_file: migrate.env' compose.yaml
 		sed -i 's/^DATABASE_PASSWORD=/&wrong/' secrets.env`)
-	s.stopsAtSmokeTest(wrong.command(s.releases["shop"]), "password authentication failed")
+	s.stopsAtSmokeTest(wrong.commandWithLog(s.releases["shop"]), "password authentication failed")
 }
 
 // timeGoodReleases only logs the times, because other journeys share the processors.
@@ -108,8 +96,8 @@ func (s *shop) undoToLockedUser() {
 	s.run(db, "sudo sed -i 's/^host shop shop/&,second/' /etc/postgresql/*/main/pg_hba.conf")
 	s.run(db, shopQuery("CREATE USER second PASSWORD 'second' IN ROLE shop; SELECT pg_reload_conf()"))
 	s.inFolder(`sed -i '/^DATABASE_PASSWORD=/s/=.*/=second\nDATABASE_USER=second/' deploy/shop/secrets.env`, outside)
-	s.deploys("v2", "-watch 1s")
+	s.deploys("v2", "-watch 1s") // with the -smoke of the step before, which an undo needs
 
 	s.run(db, shopQuery("ALTER USER shop PASSWORD NULL"))
-	s.stopsAtSmokeTest("gossip deploy shop -undo -key-file shop.deploy-key", "password authentication failed")
+	s.stopsAtSmokeTest("gossip deploy shop -undo -key-file shop.deploy-key -show-log", "password authentication failed")
 }

@@ -155,7 +155,7 @@ func TestRolloutOfGoodRelease(t *testing.T) {
 	// check notices that.
 	d.run(ctx, func(release string) (harness.Result, error) {
 		cli := must(d.stage.Start("rollout", "gossip", "rollout", "start", "-rpc-addr="+d.LB.RPC,
-			releaseKey, release, "-service=web", "-watch=2m", "-drain=0s"))(t)
+			releaseKey, release, "-service=web", "-watch=2m", "-drain=0s", "-max-errors=100%"))(t)
 		eventually(ctx, t, func() error {
 			if cli.Running() && !strings.Contains(cli.Log(), "wave 1 of") {
 				return fmt.Errorf("the rollout has not started: %s", cli.Log())

@@ -123,7 +123,7 @@ func (m deployModel) logText(result session.DeployResult) string {
 	if result.Log.File != "" {
 		place = "\n\nFor more, read " + result.Log.File + " on that host as root."
 	}
-	if result.Files != "" || result.LogDecrypted {
+	if result.Files != "" {
 		return printable(fmt.Sprintf("\n\nThe log on %s is not shown, because it can contain secrets. "+
 			"This command repeats the deploy, and shows it:\n\n  gossip deploy %s %s -files %q -key-file %q -show-log%s",
 			result.Log.Host, result.Service, result.Release, m.FilesDir.ValueString(), m.KeyFile.ValueString(), place))

@@ -34,7 +34,7 @@ func TestPlanHasTheHealthOfTheService(t *testing.T) {
 
 func TestLastLinesSayThatRequestsStillFail(t *testing.T) {
 	t.Parallel()
-	const failing = "Requests still fail: 100.0% of the last ones got 5xx or no answer.\n"
+	const failing = "Requests still fail: 30.0% of the last ones got 5xx or no answer.\n"
 	const undo = "If the release is the cause, run: sudo gossip deploy web -undo\n"
 	for name, c := range map[string]struct {
 		change func(*api.Rollout)
@@ -50,7 +50,7 @@ func TestLastLinesSayThatRequestsStillFail(t *testing.T) {
 			failing + "If the new value is the cause, run: sudo gossip rollout undo deploy/web/release\n"},
 	} {
 		r := api.Rollout{
-			Key: api.DeployKey("web"), State: api.RolloutPromoted, StableVersion: 1, FailedShare: 1,
+			Key: api.DeployKey("web"), State: api.RolloutPromoted, StableVersion: 1, FailedShare: 0.3,
 			Options: api.RolloutOptions{Service: "web", Deploy: true},
 		}
 		c.change(&r)
@@ -62,6 +62,14 @@ func TestLastLinesSayThatRequestsStillFail(t *testing.T) {
 		if text, ok := rolloutResult(r, api.RolloutPromoted, "sudo "); !ok || !strings.HasSuffix(text, " updated\n"+c.want) {
 			t.Errorf("%s: 'rollout resume' returns %t, and prints:\n%s", name, ok, text)
 		}
+	}
+}
+
+func TestResumedDeployFailsIfHalfTheRequestsDo(t *testing.T) {
+	t.Parallel()
+	r := api.Rollout{State: api.RolloutPromoted, FailedShare: 0.5, Options: api.RolloutOptions{Service: "web", Deploy: true}}
+	if text, ok := rolloutResult(r, api.RolloutPromoted, ""); ok || !strings.Contains(text, "50.0%") {
+		t.Errorf("got %t and %q", ok, text)
 	}
 }
 

@@ -54,3 +54,22 @@ func TestSmokeCheck(t *testing.T) {
 		}
 	}
 }
+
+func TestSpeaksHTTP(t *testing.T) {
+	t.Parallel()
+	for _, tt := range []struct {
+		check Check
+		want  bool
+	}{
+		{Check{HTTP: "/health"}, true},
+		{Check{HTTP: "https://localhost:80/health"}, true},
+		{Check{HTTP: "http://localhost:8008/primary"}, false},
+		{Check{TCP: "80"}, false},
+	} {
+		s := Service{Name: "web", Port: 80, Checks: []Check{tt.check}}
+		s.Complete()
+		if got := s.SpeaksHTTP("::1"); got != tt.want {
+			t.Errorf("%+v: got %t", tt.check, got)
+		}
+	}
+}

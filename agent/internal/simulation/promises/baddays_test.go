@@ -176,7 +176,7 @@ func TestBadDays(t *testing.T) {
 		"quiet site":                 {badDay{hosts: "..", candidate: "p", rate: 0.25}, "v3,v2 -", "web0 failed"},
 		"the other host was broken":  {badDay{hosts: ".p", candidate: "p"}, "v3,v2 v3,v2", "web0 failed"},
 		"one of three was broken":    {badDay{hosts: ".p.", candidate: "p"}, "v3,v2 - -", "web0 failed"},
-		"all requests still fail":    {badDay{hosts: "..", stable: "p", candidate: "p"}, "v3 v3", `^<nil>.*\(100.0%\), but the others had 100.0%`},
+		"all requests still fail":    {badDay{hosts: "..", stable: "p", candidate: "p"}, "v3 v3", `^v3 is the release of web, but requests still fail.*\(100.0%\), but the others had 100.0%`},
 		"late counters":              {badDay{hosts: "..", candidate: "p", lateCounts: 7 * time.Second}, "v3,v2 -", "web0 failed"},
 	} {
 		t.Run(name, func(t *testing.T) {

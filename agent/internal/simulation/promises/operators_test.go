@@ -166,6 +166,7 @@ func (w *world) rollOutOthers(m *machine, _ step) {
 	const kept = 20
 	w.wait(spreadBound)
 	options := api.RolloutOptions{Members: []string{hostName(m.index)}, NoDrain: true, Watch: new(api.Duration), Timeout: api.Duration(time.Second)}
+	options.Force = true // the keys are new
 	for i := 0; i <= kept && m.process != nil && w.idle(); i++ {
 		if err := w.call(func(ctx context.Context) error {
 			r, err := m.process.rpc.RolloutStart(ctx, api.RolloutStartRequest{Key: fmt.Sprint("other/", i), Value: []byte("on"), Options: options})

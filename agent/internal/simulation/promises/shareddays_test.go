@@ -68,7 +68,8 @@ func (day badDay) repeatAfterOutage(t *testing.T, a *application, first dayResul
 		time.Sleep(recentRequests)
 		r = a.command(t, "deploy", "v3")
 	}
-	if r.err != nil {
+	keptInOutage := r.is(api.RolloutPromoted) && r.Rollout.FailedShare >= 0.5
+	if r.err != nil && !keptInOutage {
 		t.Errorf("the repeated command has failed\nday: %+v\ninstalls: %s\nerror: %v", day, a.installs(), r.err)
 	}
 }

@@ -83,6 +83,7 @@ func TestLongScopeIsRecordedAndLeavesRoomForOtherSites(t *testing.T) {
 	})
 }
 
+// Beyond the limit, all services count as failed over.
 func TestLongestFailoversFitIntoTheirEntry(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t)
@@ -92,10 +93,16 @@ func TestLongestFailoversFitIntoTheirEntry(t *testing.T) {
 		}
 		last, tooMany := longest(maxFailovers-1), longest(maxFailovers)
 		r.web.RecordFailovers("eu", []string{api.AnyService}, []string{last, tooMany})
-		for service, want := range map[string]int{longest(0): 1, last: 1, tooMany: 0} {
+		for service, want := range map[string]int{longest(0): 2, last: 2, tooMany: 1, "www": 1} {
 			if got := r.web.FailoverWarnings(service); len(got) != want {
 				t.Errorf("%s has the warnings %q", service, got)
 			}
+		}
+
+		time.Sleep(failoverTail + time.Second)
+		r.web.RecordFailovers("eu", []string{"db"}, []string{"db"})
+		if got := r.web.FailoverWarnings("www"); got != nil {
+			t.Errorf("after the overflow, www has the warnings %q", got)
 		}
 	})
 }

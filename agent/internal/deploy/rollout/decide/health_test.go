@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/deploy/rollout/kind"
@@ -118,5 +119,29 @@ func TestResponsesBetween(t *testing.T) {
 	last := map[Counter]Responses{{"one", "a"}: {15, 6}, {"two", "a"}: {3, 0}, {"reloaded", "a"}: {9, 9}, {"new", "a"}: {9, 9}}
 	if got := ResponsesBetween(first, last); !maps.Equal(got, map[string]Responses{"a": {8, 1}}) {
 		t.Errorf("got %v", got)
+	}
+}
+
+func TestAwaitsRecovery(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		recent, counted Responses
+		waited          time.Duration
+		want            bool
+	}{
+		"new outage":               {Responses{150, 10}, Responses{50, 50}, 0, true},
+		"outage of ten seconds":    {Responses{150, 100}, Responses{50, 50}, 0, true},
+		"older outage":             {Responses{150, 150}, Responses{50, 50}, 0, false},
+		"some errors":              {Responses{150, 10}, Responses{50, 25}, 0, false},
+		"too few requests":         {Responses{10, 0}, Responses{3, 3}, 0, false},
+		"it goes on":               {Responses{150, 150}, Responses{40, 40}, 17 * time.Second, true},
+		"it ends during the count": {Responses{150, 90}, Responses{40, 10}, 5 * time.Second, true},
+		"no host is in traffic":    {Responses{150, 50}, Responses{}, 5 * time.Second, true},
+		"it has ended":             {Responses{150, 90}, Responses{40, 1}, 9 * time.Second, false},
+		"the time is up":           {Responses{150, 150}, Responses{40, 40}, 18 * time.Second, false},
+	} {
+		if got := AwaitsRecovery(map[string]Responses{"a": c.recent}, map[string]Responses{"a": c.counted}, c.waited); got != c.want {
+			t.Errorf("%s: got %t", name, got)
+		}
 	}
 }

@@ -261,7 +261,8 @@ func TestMergeStopsAtFreezeAndRollout(t *testing.T) {
 		_, err := f.Nth(0).KVFreeze(t.Context(), api.KVFreezeRequest{Frozen: true})
 		f.Must(err)
 		_, err = f.Nth(3).Client().RolloutStart(t.Context(), api.RolloutStartRequest{
-			Key: "release", Value: []byte("2"), Options: api.RolloutOptions{Members: []string{inmemory.Name(4), inmemory.Name(5)}},
+			Key: "release", Value: []byte("2"),
+			Options: api.RolloutOptions{Members: []string{inmemory.Name(4), inmemory.Name(5)}, Force: true},
 		})
 		f.Must(err)
 		f.Down(3)

@@ -131,7 +131,7 @@ func TestPreviousFilesOutlastOtherRollouts(t *testing.T) {
 		}
 		for i := range 22 {
 			f.key = fmt.Sprint("other/", i)
-			f.start(0, string(slices.Repeat(random, 4)))
+			f.start(0, string(slices.Repeat(random, 4)), func(o *api.RolloutOptions) { o.Force = true })
 			f.result(0, api.RolloutPromoted, "")
 		}
 		if r := f.job(0, "", undoing, func(r *client.DeployRequest) { r.UndoID = id }).succeeds(); r.Release != "v2" {

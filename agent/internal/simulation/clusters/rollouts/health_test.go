@@ -2,7 +2,6 @@ package rollouts
 
 import (
 	"slices"
-	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -132,10 +131,17 @@ func TestDeployBehindAMaintenancePage(t *testing.T) {
 		f.countRequests(func(*server) uint64 { return failing })
 		f.change(0, func(*server) { failing = 10 })
 
-		if r := f.job(1, "v2", defaultWatch).succeeds().Rollout; r.Health != api.DeployFailing || r.FailedShare != 1 {
-			t.Errorf("got %+v", r)
+		began := time.Now()
+		j := f.job(1, "v2", defaultWatch, acceptingAllErrors)
+		f.awaitDeploy(1, func(api.Deploy) bool { return true })
+		if took := time.Since(began); took > 6*time.Second {
+			t.Errorf("the start took %v", took)
 		}
-		f.ran("v2", "v2", "v2")
+		j.succeeds()
+
+		f.job(1, "v3", defaultWatch).fails("-max-errors 100%")
+		f.job(1, "v3", acceptingAllErrors).succeeds()
+		f.ran("v2,v3", "v2,v3", "v2,v3")
 	})
 }
 
@@ -177,43 +183,4 @@ func TestDeployThatAcceptsAllErrors(t *testing.T) {
 		f.job(1, "500", acceptingAllErrors).fails("web keeps v3")
 		f.endsWith("v3")
 	})
-}
-
-// A job restarts the database just before its deploy, so the outage becomes the baseline.
-func TestDeployDuringAnOutageReportsWhatStillFails(t *testing.T) {
-	for name, c := range map[string]struct {
-		outage  time.Duration
-		failing uint64 // of ten requests, with the new release
-		want    float64
-	}{
-		"all pages fail":               {6 * time.Second, 10, 1},
-		"fewer fail than before":       {6 * time.Second, 3, 0.3},
-		"good release":                 {6 * time.Second, 0, 0},
-		"the outage ends in the watch": {14 * time.Second, 0, 0},
-	} {
-		t.Run(name, func(t *testing.T) {
-			withDeploys(t, 1, func(t *testing.T, f *fleet) {
-				var outageEnds time.Time
-				f.countRequests(func(s *server) uint64 {
-					switch {
-					case time.Now().Before(outageEnds):
-						return 10
-					case s.release == "v2":
-						return c.failing
-					}
-					return 0
-				})
-				f.change(0, func(*server) { outageEnds = time.Now().Add(c.outage) })
-
-				r := f.job(0, "v2", defaultWatch).succeeds().Rollout
-				if r.Health != api.DeployFailing || r.FailedShare != c.want {
-					t.Errorf("got %+v, want the failed share %v", r, c.want)
-				}
-				warnings := strings.Join(r.Warnings, "\n")
-				if strings.Contains(warnings, "the others had") || c.want == 1 && !strings.Contains(warnings, "had 100.0% before") {
-					t.Errorf("the only host has the warnings %q", warnings)
-				}
-			})
-		})
-	}
 }

@@ -25,6 +25,8 @@ type site struct {
 	*fleet
 	status   func(*server) int // of /products; with 0, the request hangs
 	location string            // of its redirects
+	// home makes / answer like /products, after the time that it returns. With nil, / always works.
+	home     func(*server) time.Duration
 	requests int
 	exposed  []string // the hosts that had traffic while that page failed
 }
@@ -96,11 +98,18 @@ func (s *site) servePage(ctx context.Context, host *server, conn net.Conn) {
 	s.requests++
 	status := s.status(host)
 	location := s.location
+	homeWorks := s.home == nil
+	var delay time.Duration
+	if !homeWorks {
+		delay = s.home(host)
+	}
 	s.mu.Unlock()
+
+	time.Sleep(delay)
 	switch {
 	case req.Host != "shop.test":
 		status = http.StatusBadRequest
-	case req.URL.Path == "/":
+	case req.URL.Path == "/" && homeWorks:
 		status = http.StatusOK
 	case status == 0:
 		<-ctx.Done()
@@ -323,9 +332,19 @@ func TestSmokeTakesLittleTime(t *testing.T) {
 
 		s.setPaths(0, "")
 		s.setPaths(1, "")
-		without := s.timeOf("v4")
-		if good > without+time.Second || fix > without+11*time.Second {
-			t.Errorf("a deploy takes %v without a smoke test, %v with one, and %v after a hang", without, good, fix)
+		byDefault := s.timeOf("v4")
+
+		for _, host := range s.hosts {
+			definition := []byte(`{"name":"web","port":80,"check":{"tcp":"80","interval":"2s"}}`)
+			_, err := host.agent.ServiceRegister(t.Context(), api.ServiceRegisterRequest{Definition: definition})
+			s.must(err)
+		}
+		time.Sleep(5 * time.Second)
+		s.takeRequests()
+		without := s.timeOf("v5")
+		if max(good, byDefault) > without+time.Second || fix > without+11*time.Second || s.takeRequests() > 0 {
+			t.Errorf("a deploy takes %v without a smoke test, %v by default, %v with paths, and %v after a hang",
+				without, byDefault, good, fix)
 		}
 	})
 }
@@ -378,11 +397,14 @@ func TestAgentRestartsDuringTheSmokeTest(t *testing.T) {
 }
 
 func TestDeployNamesTheSmokeTest(t *testing.T) {
-	t.Run("pages", func(t *testing.T) {
+	t.Run("check of another port", func(t *testing.T) {
 		withSite(t, 2, false, func(_ *testing.T, s *site) {
-			s.setPaths(1, "")
+			s.setPaths(0, "")
+			definition := []byte(`{"name":"web","port":80,"check":{"http":"http://127.0.0.1:9000/health","interval":"2s"}}`)
+			_, err := s.hosts[1].agent.ServiceRegister(s.t.Context(), api.ServiceRegisterRequest{Definition: definition})
+			s.must(err)
+			time.Sleep(5 * time.Second)
 			s.warns(s.job(1, "v2").succeeds(), "no smoke test runs on web1, so")
-			s.warns(s.job(1, "", undoing).succeeds(), "no smoke test runs on web1, so")
 		})
 	})
 	t.Run("no HTTP check", func(t *testing.T) {

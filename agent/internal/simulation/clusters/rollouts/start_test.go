@@ -102,3 +102,31 @@ func TestIsolatedAgentNeitherStartsNorPromotes(t *testing.T) {
 		f.settles(release, 1)
 	})
 }
+
+func TestStartRefusesAnUnknownKey(t *testing.T) {
+	withFleet(t, 2, "v1", func(t *testing.T, f *fleet) {
+		_, err := f.client(0).KVWrite(t.Context(), api.KVWrite{Key: "read/by/a/program"})
+		f.must(err)
+		for _, c := range []struct {
+			key            string
+			force, refused bool
+		}{
+			{key: "relaese/web", refused: true},
+			{key: "relaese/web", force: true},
+			{key: "release/new"},
+			{key: "only/web1"},
+			{key: "read/by/a/program"},
+		} {
+			req := request("v2", func(o *api.RolloutOptions) { o.Force = c.force })
+			req.Key = c.key
+			r, err := f.client(0).RolloutStart(t.Context(), req)
+			if (err != nil) != c.refused || c.force && len(r.Overridden) != 1 {
+				t.Fatalf("%+v: got %+v, %v", c, r, err)
+			}
+			if !c.refused {
+				f.key = c.key
+				f.result(0, api.RolloutPromoted, "")
+			}
+		}
+	})
+}

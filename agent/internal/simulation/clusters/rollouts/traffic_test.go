@@ -24,6 +24,8 @@ func TestStartMustNotLeaveServingHostsOut(t *testing.T) {
 				t.Errorf("got %v, want %q", err, want)
 			}
 		}
+		_, err := f.client(0).KVWrite(t.Context(), api.KVWrite{Key: "without/handler"})
+		f.must(err)
 		f.must(plan("without/handler", one))
 		f.must(plan(key, func(o *api.RolloutOptions) { o.Members, o.Force = []string{"web0"}, true }))
 		f.must(f.client(1).ServiceMaintenance(t.Context(), api.ServiceMaintenanceRequest{ID: "web", On: true}))
@@ -51,15 +53,68 @@ func TestPlanSaysThatNothingCountsErrors(t *testing.T) {
 	})
 }
 
-func TestPlanWarnsOfAFailoverToThisSite(t *testing.T) {
+func TestRolloutNeedsStatedDrainAfterFailover(t *testing.T) {
 	withFleet(t, 2, "v1", func(t *testing.T, f *fleet) {
+		f.start(1, "v2")
+		f.result(1, api.RolloutPromoted, "")
 		_, err := f.client(0).SiteReport(t.Context(), api.SiteIdentityRequest{Datacenter: "eu", Failovers: api.ListOf("web")})
 		f.must(err)
 		time.Sleep(time.Second)
-		req := request("v2")
-		req.DryRun = true
-		if plan, err := f.client(1).RolloutStart(t.Context(), req); err != nil || !strings.Contains(fmt.Sprint(plan.Warnings), "the site eu has failed over to web") {
-			t.Errorf("got %+v, %v", plan, err)
+
+		const cause = "the site eu has failed over to web"
+		for name, c := range map[string]struct {
+			change         func(*api.RolloutOptions)
+			refused, warns bool
+		}{
+			"default":      {func(*api.RolloutOptions) {}, true, false},
+			"by name":      {func(o *api.RolloutOptions) { o.Service, o.Members = "", []string{"web0", "web1"} }, true, false},
+			"stated drain": {func(o *api.RolloutOptions) { o.Drain = seconds(30) }, false, true},
+			"force":        {func(o *api.RolloutOptions) { o.Force = true }, false, true},
+			"no drain":     {func(o *api.RolloutOptions) { o.NoDrain = true }, false, false},
+		} {
+			req := request("v3", c.change)
+			req.DryRun = true
+			plan, err := f.client(1).RolloutStart(t.Context(), req)
+			if strings.Contains(fmt.Sprint(err), cause) != c.refused || strings.Contains(fmt.Sprint(plan.Warnings), cause) != c.warns {
+				t.Errorf("%s: got %q, %v", name, plan.Warnings, err)
+			}
 		}
+
+		f.undo(1)
+		f.result(1, api.RolloutPromoted, "")
+		f.settles("v1", 2)
+	})
+}
+
+func TestRolloutHasTheErrorLimitOfADeploy(t *testing.T) {
+	withFleet(t, 2, "v1", func(t *testing.T, f *fleet) {
+		f.start(1, "bad")
+		if r := f.result(1, api.RolloutPromoted, ""); len(r.Warnings) > 0 {
+			t.Errorf("without a load balancer: got the warnings %q", r.Warnings)
+		}
+		f.start(1, "v2", func(o *api.RolloutOptions) { o.Watch = seconds(0) })
+		f.result(1, api.RolloutPromoted, "")
+
+		f.countRequests(func(s *server) uint64 {
+			if s.release == "bad" {
+				return 10
+			}
+			return 0
+		})
+		watch := func(o *api.RolloutOptions) { o.Watch = seconds(10) }
+		f.start(1, "bad", watch)
+		f.result(1, api.RolloutRolledBack, "more than 5%")
+		f.settles("v2", 1)
+
+		// Too few requests cause no pause. Errors stop no rollout that accepts them, and no undo.
+		f.start(1, "v3", func(o *api.RolloutOptions) { o.Watch = seconds(0) })
+		f.result(1, api.RolloutPromoted, "")
+		f.start(1, "bad", watch, func(o *api.RolloutOptions) { o.MaxErrors = "100%" })
+		f.result(1, api.RolloutPromoted, "")
+		f.start(1, "v4", watch)
+		f.result(1, api.RolloutPromoted, "")
+		f.undo(1)
+		f.result(1, api.RolloutPromoted, "")
+		f.settles("bad", 1)
 	})
 }

@@ -164,6 +164,7 @@ func TestUndoAfterRolloutsOfOtherKeys(t *testing.T) {
 		for i := range 25 {
 			req := request(strings.Repeat("x", 200<<10), quick)
 			req.Key = fmt.Sprint("other/", i)
+			req.Options.Force = true // no handler has the key
 			_, err := f.client(0).RolloutStart(f.t.Context(), req)
 			f.must(err)
 			time.Sleep(3 * time.Second)
