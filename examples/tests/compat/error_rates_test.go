@@ -83,25 +83,46 @@ func TestMixedDeployDuringAnOutage(t *testing.T) {
 		"earlier client": {previous, tree, time.Hour, 0, "Requests still fail"},
 	} {
 		parallel(t, name, func(t *testing.T) {
-			h := newCluster(t, nil, c.driver)[0]
-			var outageEnds atomic.Int64
-			h.addShopWithPages(func(release, path string) bool {
-				return path == "/" && (release == "v2" || time.Now().UnixNano() < outageEnds.Load())
-			})
-			h.await("resolve -short shop.service", h.ip)
-			h.cli("kv", "put", "-wait=50s", shopKey, "v1").ok(t)
-			h.startShopProxy()
-			h.syncShopProxy()
-			h.requestShop()
-			eventually(t, func() error { return h.hasRequestRate(40) })
-
-			outageEnds.Store(time.Now().Add(c.outage).UnixNano())
+			h := beginOutage(t, c.driver, c.outage)
 			r := h.deploy(c.client, "v2", "-watch=4s")
 			if r.code != c.code || !strings.Contains(r.stdout+r.stderr, c.want) {
 				t.Errorf("want the code %d and %q from %v", c.code, c.want, r)
 			}
 		})
 	}
+}
+
+// The resource has no watch.
+func TestTerraformDeployDuringAnOutage(t *testing.T) {
+	t.Parallel()
+	h := beginOutage(t, tree, time.Hour)
+	r := tree.terraform(t, h.workspace("shop.tf"), "apply", "-auto-approve", "-var=release=v2")
+	if text := strings.Join(strings.Fields(r.stderr), " "); r.code != 1 || !strings.Contains(text, "but requests still fail") {
+		t.Errorf("want a failed apply, got %v", r)
+	}
+	h.cli("kv", "get", shopKey).ok(t, "v2")
+}
+
+// beginOutage returns a host of newBusyShop whose pages have worked, and now fail for some time.
+func beginOutage(t *testing.T, b *build, outage time.Duration) *host {
+	var outageEnds atomic.Int64
+	h := newBusyShop(t, b, func() bool { return time.Now().UnixNano() < outageEnds.Load() })
+	eventually(t, func() error { return h.hasRequestRate(40) })
+	outageEnds.Store(time.Now().Add(outage).UnixNano())
+	return h
+}
+
+// newBusyShop returns a host with v1 of shop, which gets 50 requests a second through HAProxy. These
+// fail with v2, and in an outage. The check and the smoke test always pass.
+func newBusyShop(t *testing.T, b *build, inOutage func() bool) *host {
+	h := newCluster(t, nil, b)[0]
+	h.addShopWithPages(func(release, path string) bool { return path == "/" && (release == "v2" || inOutage()) })
+	h.await("resolve -short shop.service", h.ip)
+	h.cli("kv", "put", "-wait=50s", shopKey, "v1").ok(t)
+	h.startShopProxy()
+	h.syncShopProxy()
+	h.requestShop()
+	return h
 }
 
 // hasRequestRate returns an error unless HAProxy has counted some requests a second for shop.
@@ -118,14 +139,7 @@ func (h *host) hasRequestRate(perSecond float64) error {
 
 func TestRolloutStopsForItsKeyOrItsErrors(t *testing.T) {
 	t.Parallel()
-	h := newCluster(t, nil, tree)[0]
-	h.addShopWithPages(func(release, path string) bool { return release == "v2" && path == "/" })
-	h.await("resolve -short shop.service", h.ip)
-	h.cli("kv", "put", "-wait=50s", shopKey, "v1").ok(t)
-	h.startShopProxy()
-	h.syncShopProxy()
-	h.requestShop()
-
+	h := newBusyShop(t, tree, func() bool { return false })
 	for key, want := range map[string]string{"deploy/shop/relaese": "does not exist", shopKey: "more than 5%"} {
 		r := h.cli("rollout", "start", key, "v2", "-service=shop", "-no-drain", "-watch=4s")
 		if r.code != 1 || !strings.Contains(r.stderr, want) {

@@ -124,8 +124,13 @@ func TestDecryptedLogStaysOutOfJobs(t *testing.T) {
 
 	h.deploy(tree, "v1", h.signed("one")...).ok(t)
 	files := h.signed("two")
-	expect(h.deploy(tree, "bad", files...), false)
-	expect(h.deploy(tree, "bad", append(files, "-format=json")...), false)
+	for _, format := range []string{"-format=text", "-format=json"} {
+		r := h.deploy(tree, "bad", append(files, format)...)
+		expect(r, false)
+		if !strings.Contains(r.stdout+r.stderr, installerState+"/shop.") {
+			t.Errorf("want the path of the log from %v", r)
+		}
+	}
 	expect(h.deploy(tree, "bad", append(files, "-show-log")...), true)
 	expect(h.deploy(tree, "bad", append(files, "-show-log", "-format=json")...), true)
 }

@@ -100,6 +100,14 @@ func (in Installer) conceal(err error, rollout, key string) error {
 	return errors.New(cause)
 }
 
+// failureFileOf returns the file in which conceal has saved the errors of a deploy, or "".
+func (in Installer) failureFileOf(rollout string) string {
+	if kept, _ := readState[concealed](in.path(failureFile)); rollout == "" || kept.Rollout != rollout {
+		return ""
+	}
+	return in.path(failureFile)
+}
+
 // sealedLog returns the log of a deploy, followed by the errors that conceal has saved for it. The
 // text is encrypted if the host has had files of a release. Each of the two parts has at most
 // logBytes, so the text fits into a message.

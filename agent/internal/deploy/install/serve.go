@@ -1,6 +1,7 @@
 package install
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -41,7 +42,7 @@ func (in Installer) Serve(ctx context.Context, from io.Reader, to io.Writer) err
 		log, err = in.sealedLog(ctx, req.Rollout)
 		answer.Log = log.Text
 		answer.Encrypted = log.Encrypted
-		answer.LogFile = in.logFileOf(req.Rollout)
+		answer.LogFile = cmp.Or(in.logFileOf(req.Rollout), in.failureFileOf(req.Rollout))
 	case req.Download != nil:
 		err = in.Download(ctx, req.Download.Order, req.Download.Value)
 		_, answer.MissingImage = errors.AsType[protocol.MissingImageError](err)
