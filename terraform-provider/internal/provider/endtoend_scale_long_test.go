@@ -69,19 +69,24 @@ func TestPlanGrowsLinearly(t *testing.T) {
 	other := agenttest.Dial(t, agents[0])
 	m := startMeter(t, agents[0].RPCAddr())
 
+	// The applies change the agent, as by a second key, so all precede the first plan.
+	fillCatalog(t, other, 0, 1)
+	writeEntry(t, other, api.DeployKey("s0"), "v1")()
 	workspaces := map[string]*workspace{}
+	kinds := slices.Sorted(maps.Keys(scaleBlocks))
+	for _, kind := range kinds {
+		workspaces[kind] = newScaleWorkspace(t, kind, "GOSSIP_RPC_ADDR="+m.addr, "TF_VAR_peer="+agents[1].GossipAddr())
+	}
+
 	small := map[string]cost{}
-	filled := 0
+	filled := 1
 	for _, n := range []int{30, 300} {
 		fillCatalog(t, other, filled, n)
 		for ; filled < n; filled++ {
 			writeEntry(t, other, api.DeployKey(fmt.Sprint("s", filled)), "v1")()
 		}
 
-		for _, kind := range slices.Sorted(maps.Keys(scaleBlocks)) {
-			if workspaces[kind] == nil {
-				workspaces[kind] = newScaleWorkspace(t, kind, "GOSSIP_RPC_ADDR="+m.addr, "TF_VAR_peer="+agents[1].GossipAddr())
-			}
+		for _, kind := range kinds {
 			w := workspaces[kind]
 			w.copyInstances(t, n)
 

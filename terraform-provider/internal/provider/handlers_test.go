@@ -224,6 +224,7 @@ resource "gossip_entry" "this" {
 	if out, err := w.Try(t, "apply", "-auto-approve", "-var=value=v1"); err == nil {
 		t.Fatalf("the first apply has succeeded:\n%s", out)
 	}
+	wantNoDeletion := watchDeletion(t, healthy, "k")
 	succeeds(t, os.WriteFile(repaired, nil, 0o600))
 	for _, arguments := range []string{"-var=value=v2", "-var=value=v3 -replace=gossip_entry.this"} {
 		out := w.Run(t, strings.Fields("apply -auto-approve "+arguments)...)
@@ -232,7 +233,7 @@ resource "gossip_entry" "this" {
 		}
 	}
 	succeeds(t, checkEntry(t, healthy, "k", "v3"))
-	wantNoDeletion(t, healthy, "k")
+	wantNoDeletion()
 
 	w.Run(t, "apply", "-auto-approve", "-var=value=v3", "-var=key=other")
 	succeeds(t, checkEntry(t, healthy, "k", ""))

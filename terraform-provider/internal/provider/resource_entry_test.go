@@ -2,7 +2,6 @@ package provider
 
 import (
 	"fmt"
-	"slices"
 	"testing"
 
 	"github.com/gossip/gossip/agent/agenttest"
@@ -105,12 +104,16 @@ func TestEntrySecret(t *testing.T) {
 	expect(toUpdate, "sesame-2", "2", "sesame-2")
 }
 
-// wantNoDeletion expects that an entry exists, and has existed since its first write.
-func wantNoDeletion(t *testing.T, c *client.Client, key string) {
+// watchDeletion returns a function that expects that an entry has existed ever since this call.
+func watchDeletion(t *testing.T, c *client.Client, key string) (wantNone func()) {
 	t.Helper()
-	history, err := c.KVHistory(t.Context(), key)
-	if err != nil || len(history) == 0 || slices.ContainsFunc(history, func(e api.Entry) bool { return e.Deleted }) {
-		t.Errorf("the history of %s is %+v, %v", key, history, err)
+	before, _, err := c.KVGetStable(t.Context(), key)
+	succeeds(t, err)
+	return func() {
+		t.Helper()
+		if now, ok, err := c.KVGetStable(t.Context(), key); !ok || now.Created != before.Created {
+			t.Errorf("%s was deleted: it was %+v, and is %+v, %v", key, before, now, err)
+		}
 	}
 }
 
@@ -128,6 +131,7 @@ func TestEntryReplacement(t *testing.T) {
 	other, c := newEntryCore(t)
 	value := func(v string) string { return fmt.Sprintf(`"key": "k", "value": %q`, v) }
 	c.applies(toCreate, value("1"))
+	wantNoDeletion := watchDeletion(t, other, "k")
 	c.taint()
 	c.applies(toReplace, value("2"))
 
@@ -144,7 +148,7 @@ func TestEntryReplacement(t *testing.T) {
 		t.Fatal(errs)
 	}
 	c.applies(toCreate, value("4"))
-	wantNoDeletion(t, other, "k")
+	wantNoDeletion()
 
 	// The plan has not shown this value.
 	c.taint()
