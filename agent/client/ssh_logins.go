@@ -88,7 +88,9 @@ func (m *sshMaster) logIn(ctx context.Context, cfg Config) error {
 	}
 
 	// The user's own master may be the only way to log in without a prompt.
-	check := exec.CommandContext(ctx, "ssh", append([]string{"-O", "check"}, destination...)...)
+	checking, cancel := context.WithTimeout(ctx, cfg.Timeout)
+	defer cancel()
+	check := exec.CommandContext(checking, "ssh", append([]string{"-O", "check"}, destination...)...)
 	if userHasMaster := check.Run() == nil; userHasMaster {
 		return nil
 	}
