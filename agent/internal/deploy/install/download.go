@@ -29,10 +29,10 @@ type downloaded struct {
 	// install has used.
 	Added []string `json:"added,omitempty"`
 	// AllActive means that the project has no other services or containers than the active ones.
+	// That saves the install a start of Compose.
 	AllActive bool `json:"all_active,omitempty"`
-	// AllSet means that the files use no variable without a value. AllActive and AllSet each save
-	// the install a start of Compose.
-	AllSet bool `json:"all_set,omitempty"`
+	// Hiding is the result of findHidingVolumes, or nil if the download has compared no images.
+	Hiding []hidingVolume `json:"hiding,omitzero"`
 }
 
 // lastDownload returns the result of the last download if that was for the given order. Otherwise
@@ -81,10 +81,24 @@ func (in Installer) Download(ctx context.Context, order protocol.Order, value []
 		return errDeferred // leave the problem to the install
 	}
 
-	if len(wanted) == 0 {
+	if r == nil || in.Compose == "" {
 		return nil
 	}
-	return r.downloadImages(ctx, wanted)
+
+	incomplete := r.downloadImages(ctx, wanted)
+	if _, missing := errors.AsType[protocol.MissingImageError](incomplete); missing || ctx.Err() != nil {
+		return incomplete
+	}
+
+	// This check needs the new images. Save its result, so that it does not prolong the drain.
+	refusal := r.checkAnonymousVolumes(ctx)
+	if ctx.Err() != nil {
+		return errDeferred
+	}
+	if r.download.Hiding != nil {
+		incomplete = cmp.Or(incomplete, writeState(r.path(downloadFile), r.download))
+	}
+	return cmp.Or(refusal, incomplete)
 }
 
 // planDownload plans the install without changing the service, and returns the images to pull, or the
@@ -108,9 +122,7 @@ func (r *replacement) planDownload(ctx context.Context, in Installer) (wanted []
 		return nil, err
 	}
 
-	// AllSet (no variable is unset) and AllActive (no service or container is outside the active
-	// profiles) are saved so that the install need not ask Compose again.
-	d := downloaded{Format: stateFormat, Order: r.order.Order, Pulls: map[string]bool{}, AllSet: r.download.AllSet}
+	d := downloaded{Format: stateFormat, Order: r.order.Order, Pulls: map[string]bool{}}
 	allProfilesActive := len(r.inFiles) == len(r.active)
 	d.AllActive = allProfilesActive && len(without(r.before.Services(), r.active.Names())) == 0
 	wanted = where(r.releaseImages(ctx), func(i releaseImage) bool { return i.needsPull })

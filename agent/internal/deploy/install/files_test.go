@@ -58,7 +58,7 @@ func TestChangeToFiles(t *testing.T) {
 			failed := h.find("db").ID
 			h.want(h.do(protocol.ForRollback, "v1", id), "[]")
 			h.wantOriginal()
-			h.want(h.find("cache") == nil && h.find("db").ID != failed && h.find("db").Image == db.Image, "true")
+			h.want(h.find("cache") == nil && h.find("db").ID != failed && h.find("db").Config.Labels[volumeLabel] == db.Config.Labels[volumeLabel], "true")
 		}
 		for _, purpose := range []protocol.Purpose{protocol.ForDeploy, protocol.ForRestart, protocol.ForRepair} {
 			h.want(h.send(purpose, h.seal("good"), string(purpose)), "[]")

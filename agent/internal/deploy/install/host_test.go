@@ -1,6 +1,7 @@
 package install
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -49,6 +50,8 @@ type fakeHost struct {
 	untrusted string
 	closed    bool              // the port of the service
 	answers   map[string]string // by the beginning of a command
+	// onOutput answers a command in place of the model, unless it returns errNotModelled.
+	onOutput func(context.Context, Command) (string, error)
 
 	mu      sync.Mutex
 	runs    []string
@@ -60,6 +63,11 @@ type fakeHost struct {
 	all     compose.Containers
 	created int
 }
+
+var errNotModelled = errors.New("not modelled")
+
+// volumeLabel stands for an anonymous volume of a container.
+const volumeLabel = "volume"
 
 // needUnix skips a test on Windows. Inside synctest.Test, that does not end the outer test.
 func needUnix(t *testing.T) {
@@ -164,7 +172,7 @@ func (h *fakeHost) pull(ctx context.Context, name string) error {
 	if strings.HasSuffix(name, ":none") {
 		return errors.New("manifest unknown")
 	}
-	h.images[name] = image{}
+	h.images[name] = image{ID: "id of " + name}
 	return nil
 }
 
@@ -205,19 +213,21 @@ func (h *fakeHost) up(c Command) error {
 	return nil
 }
 
-// create takes the steps of Compose 2. The field Image stands for an anonymous volume.
+// create takes the steps of Compose 2.
 func (h *fakeHost) create(s compose.Service, p compose.Project) error {
 	h.created++
-	c := compose.Container{ID: fmt.Sprint(h.created), Name: s.Name, Created: time.Now(), Image: fmt.Sprint("volume", h.created)}
+	c := compose.Container{ID: fmt.Sprint(h.created), Name: s.Name, Created: time.Now(), Image: cmp.Or(h.images[s.Image].ID, s.Image)}
 	time.Sleep(time.Millisecond) // virtual
 	c.State.Status, c.HostConfig.RestartPolicy.Name, c.Config.Image = "created", map[bool]string{false: "always"}[s.Ends], s.Image
 	c.Config.Labels = map[string]string{compose.ServiceLabel: s.Name, compose.ProjectLabel: "web", compose.FolderLabel: h.folder(), compose.FilesLabel: h.Compose}
+	c.Config.Labels[volumeLabel] = c.ID
 	for name, value := range p.Environment(s.Name) {
 		c.Config.Env = append(c.Config.Env, name+"="+*value)
 	}
 	old := h.find(s.Name)
 	if old != nil {
-		c.Name, c.Image = old.ID+"_"+s.Name, old.Image
+		c.Name = old.ID + "_" + s.Name
+		c.Config.Labels[volumeLabel] = old.Config.Labels[volumeLabel]
 	}
 	if h.onCreate != nil {
 		h.onCreate(&c, s)
@@ -250,6 +260,11 @@ func (h *fakeHost) Output(ctx context.Context, c Command) (string, error) {
 			return answer, nil
 		}
 	}
+	if h.onOutput != nil {
+		if text, err := h.onOutput(ctx, c); !errors.Is(err, errNotModelled) {
+			return text, err
+		}
+	}
 	encode := func(value any) (string, error) {
 		data, err := json.Marshal(value)
 		return string(data), err
@@ -260,7 +275,8 @@ func (h *fakeHost) Output(ctx context.Context, c Command) (string, error) {
 	case last == "config":
 		return h.resolved(c), nil
 	case strings.HasPrefix(line, "docker image inspect"):
-		if found, ok := h.images[last]; ok || h.stock[last] || strings.HasPrefix(last, "volume") {
+		name := strings.TrimPrefix(last, "id of ")
+		if found, ok := h.images[name]; ok || h.stock[name] {
 			return encode([]image{found})
 		}
 		return "", errors.New("no such image")

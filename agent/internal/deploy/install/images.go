@@ -43,7 +43,9 @@ func (in Installer) image(ctx context.Context, name string) (image, error) {
 // releaseImage is an image that a release needs.
 type releaseImage struct {
 	name, service string
+	found         image  // zero if it is missing
 	missing       bool   // the host lacks it
+	pullable      bool   // a registry may have it
 	fromRegistry  bool   // the host has it from a registry
 	needsPull     bool   // the order requires a pull
 	stock         bool   // its name lacks the release, so the installer never removes it
@@ -105,14 +107,15 @@ func (r *replacement) releaseImages(ctx context.Context) (list []releaseImage) {
 		}
 
 		found, err := r.image(ctx, i.name)
+		i.found = found
 		i.missing = err != nil
 		i.fromRegistry = err == nil && (found.inRegistry() || slices.Contains(noted, i.name))
 
 		// After a failed deploy or migration, users often push a corrected image under the same tag.
 		// Other hosts would pull that. So when a deploy brings another tag, pull the image even if
 		// the host has it, provided that it comes from a registry.
-		pullable := i.fromRegistry || (namesRegistry(i.name) && !s.Local)
-		mayBeOutdated := r.newTag() && pullable
+		i.pullable = i.fromRegistry || (namesRegistry(i.name) && !s.Local)
+		mayBeOutdated := r.newTag() && i.pullable
 
 		// pull_policy can ask for a pull each time. A rollback, undo or repair (Lenient) ignores that.
 		byPullPolicy := s.Pulls && !r.order.Lenient
@@ -153,7 +156,14 @@ func (r *replacement) missingStockImages(ctx context.Context) (list []releaseIma
 func (r *replacement) pull(ctx context.Context) error {
 	s := r.state
 	own := s.imagesOf(r.order.Release) // the record of this release's images
+	if r.order.RollsBack {
+		s.forgetBuilds(r.order.Rollout)
+	}
+
+	r.builds = map[string]build{}
 	for _, i := range r.releaseImages(ctx) {
+		i = r.restoreBuild(ctx, i)
+
 		// The download before the drain may have tried the pull. Repeat it only for a missing
 		// image.
 		pulled, tried := r.download.Pulls[i.name]
@@ -163,6 +173,7 @@ func (r *replacement) pull(ctx context.Context) error {
 			if !pulled && i.missing {
 				return i.failure(err)
 			}
+			i.found, _ = r.image(ctx, i.name) // after an error, no build is recorded
 		}
 
 		switch {
@@ -177,6 +188,9 @@ func (r *replacement) pull(ctx context.Context) error {
 
 		if (i.fromRegistry || pulled) && !slices.Contains(own.Pulled, i.name) {
 			own.Pulled = append(own.Pulled, i.name)
+		}
+		if r.hasOwnBuild(i) && i.found.ID != "" {
+			r.builds[i.name] = buildOf(i.name, i.found, i.pullable || pulled)
 		}
 	}
 

@@ -36,7 +36,7 @@ func TestInterruptedInstall(t *testing.T) {
 	for _, next := range []protocol.Order{{Release: "v1", Purpose: protocol.ForRollback, Rollout: "a"}, {Release: "v2", Purpose: protocol.ForDeploy, Rollout: "a"}, {Release: "v3", Purpose: protocol.ForDeploy, Rollout: "b"}, {Release: "v1"}} {
 		for moment, completed := 0, false; !completed; moment++ {
 			withShop(t, func(h *fakeHost) {
-				volume, left := h.find("app").Image, moment
+				volume, left := h.find("app").Config.Labels[volumeLabel], moment
 				h.edit("worker:", "jobs:")
 				h.edit("right", "wrong")
 				h.step = func() {
@@ -62,7 +62,7 @@ func TestInterruptedInstall(t *testing.T) {
 				}
 				must(h.t, h.Install(h.t.Context(), next, nil))
 				h.want(h.running(), shopWith(next.Release))
-				h.want(h.find("app").Image, volume)
+				h.want(h.find("app").Config.Labels[volumeLabel], volume)
 			})
 		}
 	}

@@ -151,7 +151,7 @@ func (m *modelHost) attach(c *compose.Container, s compose.Service) {
 		c.Mounts = append(c.Mounts, mount)
 	}
 	if strings.HasPrefix(s.Image, "store:") {
-		name := fmt.Sprintf("%x", sha256.Sum256([]byte(c.Image)))
+		name := fmt.Sprintf("%x", sha256.Sum256([]byte(c.Config.Labels[volumeLabel])))
 		m.resources["volume"+name] = modelResource{Name: name}
 		c.Mounts = append(c.Mounts, compose.Attachment{Type: "volume", Name: name, Destination: "/anonymous", RW: true})
 	}

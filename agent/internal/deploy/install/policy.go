@@ -18,6 +18,8 @@ type policy struct {
 	reinstalls bool
 	// restores means that saved settings apply, not what the user has edited since.
 	restores bool
+	// keepsBuilds means that the release gets the images that it had, even if their tag has moved.
+	keepsBuilds bool
 	// unattended means that no deploy watches the containers afterwards, so the install does.
 	unattended bool
 }
@@ -40,6 +42,9 @@ func policyOf(o protocol.Order) policy {
 	case protocol.ForRollback:
 		p = policy{restores: true, Policy: plan.Policy{Lenient: true, RollsBack: true}}
 	}
+
+	catchesUpWithUndo := p.unattended && o.AfterUndo
+	p.keepsBuilds = p.restores || p.Undoes || catchesUpWithUndo
 
 	// Lenient tolerates a failed migration, because an old migration can reject a new schema. That
 	// also applies to a host that installs the release later, after an undo has returned to it.

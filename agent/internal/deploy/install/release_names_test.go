@@ -31,7 +31,8 @@ func TestReleaseInTheNamesOfResources(t *testing.T) {
 		m.want(tr.deployed(next), "[] []")
 
 		next.tag++
-		m.want(tr.deployed(next), "[cache has ${RELEASE}*] []")
+		m.want(tr.deployed(next), "the release gives a volume of app another source*${RELEASE}*, or use -force")
+		m.want(tr.try(protocol.ForDeploy, true, next), "[-force has accepted * cache has ${RELEASE}*] []")
 		parts := tr.describe(next)
 		m.want(parts["app"], "*web_assets-v2 web_net-v2")
 		m.want(parts["cache"], "*web_net-v1")

@@ -26,6 +26,8 @@ type replacement struct {
 	before           compose.Containers // those of the project before the install
 	plan             plan.Plan
 	existing         []compose.Resource // networks and volumes that differ from the release, but stay
+	unset            []string           // see installed.Unset
+	builds           map[string]build   // of the images of the release, by their names
 }
 
 func (r *replacement) warn(format string, args ...any) { r.order.findings.Warn(format, args...) }
@@ -41,6 +43,9 @@ func (in Installer) prepareCompose(ctx context.Context, order job, s *state) (r 
 		return nil, err
 	}
 	if err = r.decide(ctx); err != nil { // after the pull, during which containers may change
+		return nil, err
+	}
+	if err = r.checkAnonymousVolumes(ctx); err != nil {
 		return nil, err
 	}
 
@@ -97,6 +102,7 @@ func (r *replacement) selectFiles(ctx context.Context, in Installer) (err error)
 	if before := r.installToRestore(ctx, in); before != nil && before.Order.ID() == r.order.ID() {
 		if r.project, err = in.savedProject(ctx, *before); err == nil {
 			r.saved = before.Saved
+			r.unset = before.Unset
 			return nil
 		}
 		fmt.Fprintln(in.Log, "cannot use the saved settings:", err)
@@ -112,6 +118,7 @@ func (r *replacement) selectFiles(ctx context.Context, in Installer) (err error)
 // found that all services are active.
 func (r *replacement) readFiles(ctx context.Context, in Installer) (err error) {
 	r.project, err = in.readProject(ctx)
+	r.unset = r.compose.UnsetVariables()
 	if err != nil || r.download.AllActive {
 		return err
 	}
@@ -179,7 +186,9 @@ func (r *replacement) run(ctx context.Context, done *installed) error {
 	if err != nil {
 		return err
 	}
+	r.state.noteBuilds(r.order.Order, r.builds)
 	done.Services = r.active
+	done.Unset = r.unset
 	done.Actions = r.plan.Summary()
 	done.Expected.Project = r.Project
 	done.Expected.Services, done.Expected.Others = r.plan.Expected(plan.Outcome{

@@ -57,7 +57,9 @@ type trialResult struct {
 
 // warnsOfRelease reports whether the install has said that a service keeps its value of ${RELEASE}.
 func (r trialResult) warnsOfRelease(service string) bool {
-	return slices.ContainsFunc(r.warnings, func(text string) bool { return strings.HasPrefix(text, service+" has ${RELEASE}") })
+	return slices.ContainsFunc(r.warnings, func(text string) bool {
+		return strings.HasPrefix(strings.TrimPrefix(text, "-force has accepted that "), service+" has ${RELEASE}")
+	})
 }
 
 func newTrial(t *testing.T, host dockerHost, dir string) *trial {

@@ -32,6 +32,8 @@ type testService struct {
 
 func (s testService) isDatabase() bool { return strings.HasPrefix(s.image, "store:") }
 
+func (s testService) isReplaced() bool { return s.labelled || strings.HasPrefix(s.image, "shop:") }
+
 // testRelease is a project with its files. Its numbers are editions of contents.
 type testRelease struct {
 	tag                      int
@@ -149,7 +151,7 @@ func (g *releaseGenerator) change(from testRelease) (r testRelease, what string,
 	n, fresh := g.serial, fmt.Sprint("new", g.serial)
 	name := slices.Sorted(maps.Keys(r.services))[g.IntN(len(r.services))]
 	s := r.services[name]
-	replaced := s.labelled || strings.HasPrefix(s.image, "shop:")
+	replaced := s.isReplaced()
 	added := testService{image: "stock:1", network: "back", port: 18001 + n, config: g.IntN(2) == 0, stamp: g.oneOf(stampFields)}
 	changes := []struct {
 		what               string
@@ -187,7 +189,7 @@ func (g *releaseGenerator) change(from testRelease) (r testRelease, what string,
 	for {
 		if c := changes[g.IntN(len(changes))]; c.possible {
 			c.apply()
-			return r, c.what, c.ordinary
+			return r, c.what, c.ordinary && !leavesOldRelease(from, r)
 		}
 	}
 }

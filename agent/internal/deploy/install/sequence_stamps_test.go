@@ -20,6 +20,19 @@ var stampFields = []string{
 // migrationStampFields adds the places that would change the role of another service.
 var migrationStampFields = append([]string{"image", "volume", "name"}, stampFields...)
 
+// leavesOldRelease reports whether a new tag would not reach the command or the variables of a
+// service that both releases have.
+func leavesOldRelease(from, to testRelease) bool {
+	for name, s := range to.services {
+		_, existed := from.services[name]
+		passed := slices.Contains([]string{"command", "entrypoint", "environment", "variable"}, s.stamp)
+		if existed && passed && !s.isReplaced() && from.tagName() != to.tagName() {
+			return true
+		}
+	}
+	return false
+}
+
 // addStamp puts ${RELEASE} into one field of a service. volumes are those of the project.
 func addStamp(def, volumes object, field string) {
 	stamp := "stamp-" + field + "-${RELEASE}"

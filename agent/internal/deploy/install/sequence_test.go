@@ -84,6 +84,7 @@ func (s *sequence) deployBroken() {
 	next := s.random.broken(s.stable())
 	s.story = append(s.story, fmt.Sprint("a broken release; its migration fails: ", next.migrationFails))
 	order, app := s.order(protocol.ForDeploy), s.processes()["app"]
+	order.Force = leavesOldRelease(s.stable(), next)
 	switch err := s.send(order, next); {
 	case isRefusal(err), err == nil && s.report().Observed.Failure() == nil:
 		s.failf("the release has not failed")

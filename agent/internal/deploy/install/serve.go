@@ -12,8 +12,8 @@ import (
 	"github.com/gossip/gossip/agent/internal/deploy/install/protocol"
 )
 
-// Serve reads one protocol.Call, and answers it: an install, a download, a watch, or a request for
-// a log. It stops the work when the client closes the connection.
+// Serve reads one protocol.Call, and answers it: an install, a download, a watch, a request for
+// a log, or the comparison of a tag. It stops the work when the client closes the connection.
 func (in Installer) Serve(ctx context.Context, from io.Reader, to io.Writer) error {
 	var req protocol.Call
 	if err := json.NewDecoder(io.LimitReader(from, protocol.MaxCall)).Decode(&req); err != nil {
@@ -43,6 +43,8 @@ func (in Installer) Serve(ctx context.Context, from io.Reader, to io.Writer) err
 		answer.Log = log.Text
 		answer.Encrypted = log.Encrypted
 		answer.LogFile = cmp.Or(in.logFileOf(req.Rollout), in.failureFileOf(req.Rollout))
+	case req.CompareTag != "":
+		answer.TagMoved = in.tagMoved(ctx, req.CompareTag)
 	case req.Download != nil:
 		err = in.Download(ctx, req.Download.Order, req.Download.Value)
 		_, answer.MissingImage = errors.AsType[protocol.MissingImageError](err)

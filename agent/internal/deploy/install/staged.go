@@ -17,12 +17,7 @@ import (
 
 // This file has what an install with Compose does in addition if files come or go.
 
-const (
-	stageFolder = ".stage"
-	// unsetVariable does not name the variable, because that name may be the rest of a password.
-	unsetVariable = "Compose has replaced a variable that is not set with nothing; " +
-		"if a password has a $, put it in single quotes in an env file, or write $$ in a Compose file"
-)
+const stageFolder = ".stage"
 
 // stagedSystem lets a staged copy of the folder look like the folder itself. It removes place, the
 // prefix of all staged paths, from the output of commands.
@@ -110,14 +105,6 @@ func (r *replacement) readStaged(ctx context.Context, in Installer) (err error) 
 	}
 	if r.active, err = r.compose.Defined(ctx); err != nil {
 		return err
-	}
-
-	// Look for unset variables, unless the download has already found none.
-	if !r.download.AllSet {
-		r.download.AllSet = !r.compose.LacksVariable(ctx, r.order.Release)
-	}
-	if !r.download.AllSet {
-		r.warn(unsetVariable)
 	}
 
 	// All later commands use the real folder.

@@ -68,6 +68,8 @@ type details struct {
 	Underway *observe.Underway `json:"underway,omitempty"`
 	// History is kept by installs with files.
 	History plan.History `json:"history,omitzero"`
+	// Builds has the images with which the recent installs have succeeded, the latest first.
+	Builds []installedBuilds `json:"builds,omitempty"`
 }
 
 // installed is an install that has succeeded.
@@ -83,6 +85,9 @@ type installed struct {
 	Actions   []api.ServiceAction `json:"actions,omitempty"`
 	Drift     []api.Drift         `json:"drift,omitempty"` // see plan.Findings
 	Checksums folder.Checksums    `json:"checksums,omitempty"`
+
+	// Unset has the variables that its files use without a value. It is nil if they are not known.
+	Unset []string `json:"unset,omitzero"`
 }
 
 // attempt is the last deploy that has begun to change this host.

@@ -3,7 +3,10 @@ package install
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -24,11 +27,13 @@ func (r *replacement) decide(ctx context.Context) (err error) {
 		return because("Docker does not list the containers", err)
 	}
 	r.resolveMounts()
+	r.checkVariables(ctx)
 
 	s := r.state
 	in := plan.Input{
 		Policy:        r.order.Policy,
 		WithFiles:     r.order.change != nil,
+		Release:       r.order.Release,
 		NewTag:        r.newTag(),
 		FromSnapshot:  r.saved != nil,
 		Previous:      s.Last.Services,
@@ -37,6 +42,7 @@ func (r *replacement) decide(ctx context.Context) (err error) {
 		Containers:    r.before,
 		Attempted:     createdBy(r.before, r.order.Rollout, *s),
 		Untouched:     r.untouched(ctx),
+		MissingPaths:  r.missingPaths(),
 		Declared:      r.inFiles,
 		ComposeFiles:  r.composeFiles(),
 		Released:      s.Released,
@@ -70,6 +76,29 @@ func (r *replacement) resolveMounts() {
 			}
 		}
 	}
+}
+
+// missingPaths returns the paths that services mount, and that neither the host nor the release has.
+func (r *replacement) missingPaths() (paths []string) {
+	var brought []string
+	if r.order.change != nil {
+		brought = slices.Collect(maps.Keys(r.order.change.After()))
+	}
+
+	for _, s := range r.active {
+		for _, m := range s.Mounts {
+			path := m.SourceOf(r.order.Release)
+			if !filepath.IsAbs(path) {
+				continue // a volume
+			}
+			_, err := os.Stat(path)
+			inRelease := func(name string) bool { return mountHas(r.nameInFolder(path), name) }
+			if errors.Is(err, fs.ErrNotExist) && !slices.ContainsFunc(brought, inRelease) {
+				paths = append(paths, path)
+			}
+		}
+	}
+	return paths
 }
 
 // surveyFiles completes the input of the plan for an install that writes or removes files of a release.

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"io"
 	"net"
 	"net/netip"
 	"os"
@@ -93,6 +94,7 @@ func (systemd) Output(ctx context.Context, c Command) (string, error) {
 	cmd.Stdin = strings.NewReader(c.Stdin)
 	cmd.Dir = c.Dir
 	cmd.Env = []string{"PATH=" + path, "HOME=/root", "LANG=C.UTF-8", "RELEASE=" + c.Release}
+	cmd.Env = append(cmd.Env, "USER=root", "PWD="+c.Dir) // Run has them too, and Compose files use them
 	if c.Inherit {
 		cmd.Env = append(os.Environ(), cmd.Env...)
 	}
@@ -101,6 +103,12 @@ func (systemd) Output(ctx context.Context, c Command) (string, error) {
 	cmd.WaitDelay = time.Second
 	if c.Stderr {
 		cmd.Stderr = &out
+	}
+	if c.Stdout != nil {
+		cmd.Stdout = c.Stdout
+	}
+	if c.Warnings != nil {
+		cmd.Stderr = io.MultiWriter(cmd.Stderr, c.Warnings)
 	}
 
 	if err := cmd.Run(); err != nil {

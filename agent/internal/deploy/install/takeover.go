@@ -133,12 +133,9 @@ func (p project) changedMounts(c compose.Container, base image) []string {
 		target := m.Target()
 		source := m.Origin()
 		_, declared := want[target]
-		ofImage := slices.ContainsFunc(slices.Collect(maps.Keys(base.Config.Volumes)), func(v string) bool {
-			return filepath.Clean(v) == target
-		})
 
 		// An anonymous volume from the image or from volumes_from need not be in the files.
-		implicit := source == "" && (ofImage || inherits)
+		implicit := source == "" && (base.hasVolume(target) || inherits)
 		if declared || !implicit {
 			have[target] = compose.Mount{Source: source, ReadOnly: !m.RW}
 		}

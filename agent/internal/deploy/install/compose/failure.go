@@ -82,11 +82,5 @@ func (c Command) envFiles() []string {
 		}
 	}
 
-	var list []string
-	for _, r := range files.References() {
-		if !r.Defines {
-			list = append(list, r.Path)
-		}
-	}
-	return append(list, filepath.Join(c.Dir, ".env"))
+	return append(files.namedEnvFiles(), filepath.Join(c.Dir, ".env"))
 }

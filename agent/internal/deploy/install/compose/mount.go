@@ -15,6 +15,9 @@ type Mount struct {
 	ReadOnly bool
 }
 
+// SourceOf returns its source in a release.
+func (m Mount) SourceOf(release string) string { return strings.ReplaceAll(m.Source, Marker, release) }
+
 // Mounts returns the volumes and files of a service by their path in the container.
 func (p Project) Mounts(name string) map[string]Mount { return p.mounts(name, nil) }
 
@@ -88,6 +91,9 @@ func (a Attachment) Target() string { return filepath.Clean(a.Destination) }
 func (a Attachment) Origin() string {
 	return anonymousVolume().ReplaceAllString(cmp.Or(a.Name, a.Source), "")
 }
+
+// Anonymous reports whether it is a volume without a name.
+func (a Attachment) Anonymous() bool { return a.Type == "volume" && a.Origin() == "" }
 
 // HasData reports whether the container can store files there.
 func (a Attachment) HasData() bool { return a.RW && (a.Type == "volume" || a.Folder) }

@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -23,6 +24,11 @@ type Command struct {
 	Stdin   string // only for Output
 	Stderr  bool   // Output also returns standard error
 	Inherit bool   // Output passes on the variables that systemd gives each unit
+
+	// Stdout, unless nil, gets the standard output, which Output then does not return.
+	Stdout io.Writer
+	// Warnings, unless nil, gets a copy of the standard error of Output. It may have secrets.
+	Warnings io.Writer
 }
 
 // Runner runs a short command, and returns its standard output.
@@ -69,6 +75,7 @@ type Project struct {
 	selection []string // the options that select the files and the name
 	config    tree
 	inactive  []string // the services in config whose profiles are off
+	unset     []string // see UnsetVariables
 }
 
 // Find detects which Compose this host has, and returns a project whose files are not read yet.
@@ -99,7 +106,7 @@ func Read(ctx context.Context, runner Runner, files Files) (Project, error) {
 // 2, which alone prints a name. It detects the tool only if that fails.
 func open(ctx context.Context, runner Runner, files Files, release string, selection []string) (p Project, err error) {
 	p = Project{Files: files, runner: runner, tool: []string{"docker", "compose"}, selection: selection}
-	p.config, err = p.readConfig(ctx, p.command(release, "config"))
+	err = p.resolve(ctx, release)
 	if err == nil && textAt(p.config, "name") != "" {
 		return p, nil
 	}
@@ -108,8 +115,18 @@ func open(ctx context.Context, runner Runner, files Files, release string, selec
 		return p, err
 	}
 	p.selection = selection
-	p.config, err = p.readConfig(ctx, p.command(release, "config"))
+	err = p.resolve(ctx, release)
 	return p, err
+}
+
+// resolve reads the files. Its warnings show the unset variables, without a further start of Compose.
+func (p *Project) resolve(ctx context.Context, release string) (err error) {
+	var warnings strings.Builder
+	c := p.command(release, "config")
+	c.Warnings = &warnings
+	p.config, err = p.readConfig(ctx, c)
+	p.unset = unsetIn(warnings.String())
+	return err
 }
 
 // At returns the same project, whose commands use other files.
@@ -167,6 +184,10 @@ func (p Project) Up(release string, list Services, options ...string) Command {
 
 // CreatesAllFirst reports whether Up creates all containers before it starts the first.
 func (p Project) CreatesAllFirst() bool { return !p.v1 }
+
+// InheritsAllVolumes reports whether a new container also gets the anonymous volumes that neither its
+// image nor its service declares.
+func (p Project) InheritsAllVolumes() bool { return p.v1 }
 
 // CheckVersions refuses a Compose that would stop a container, and then fail with "KeyError:
 // 'ContainerConfig'".

@@ -27,6 +27,16 @@ func (f Files) References() []Reference {
 	return list
 }
 
+// namedEnvFiles returns the files of env_file.
+func (f Files) namedEnvFiles() (paths []string) {
+	for _, r := range f.References() {
+		if !r.Defines {
+			paths = append(paths, r.Path)
+		}
+	}
+	return paths
+}
+
 // The values of Reference.Defines.
 const (
 	definesContainers = true

@@ -46,6 +46,8 @@ type Service struct {
 	ContainerName   string           `json:"-"`
 	Local           bool             `json:"-"` // its pull_policy forbids a pull
 	Builds          bool             `json:"-"` // Compose can build its image
+	Rebuilds        bool             `json:"-"` // Compose builds its image at each start
+	PassesRelease   bool             `json:"-"` // its command, entrypoint or environment has ${RELEASE}
 	Platform        string           `json:"-"`
 	PreStart        bool             `json:"-"` // it has a pre_start hook
 	HasProfile      bool             `json:"-"`
@@ -83,6 +85,8 @@ func (p Project) parseService(name string) Service {
 		Local:           pullPolicy == "never" || pullPolicy == "build",
 		UsesRelease:     p.usesRelease(name),
 		Builds:          def["build"] != nil,
+		Rebuilds:        pullPolicy == "build",
+		PassesRelease:   p.passesRelease(name),
 		Platform:        textAt(def, "platform"),
 		Mounts:          p.Mounts(name),
 		ContainerName:   textAt(def, "container_name"),

@@ -5,7 +5,9 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 )
@@ -58,12 +60,44 @@ func (p Project) ListedFiles(ctx context.Context) (files []string, err error) {
 	return files, err
 }
 
-// LacksVariable reports whether the files use a variable that is not set.
-func (p Project) LacksVariable(ctx context.Context, release string) bool {
-	check := p.command(release, "config", "--quiet")
-	check.Stderr = true
-	text, _ := p.runner.Output(ctx, check)
-	return strings.Contains(text, "variable is not set") // Compose has no code for it
+// UnsetVariables returns the variables that the files use, and that Compose has replaced with nothing.
+// The list is not nil. A name is a secret: for the password "abc$def", it is "def".
+func (p Project) UnsetVariables() []string { return append([]string{}, p.unset...) }
+
+// unsetIn returns the sorted names in the warnings of Compose, which have no codes.
+func unsetIn(warnings string) (names []string) {
+	for _, m := range regexp.MustCompile(`The (\S+) variable is not set`).FindAllStringSubmatch(warnings, -1) {
+		names = append(names, strings.Trim(m[1], `\"`))
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// passesRelease reports whether ${RELEASE} is in the command, the entrypoint or the environment of a
+// service. Variables from env files do not count, because a database often shares such a file with
+// the application.
+func (p Project) passesRelease(name string) bool {
+	def := treeAt(p.config, "services", name)
+	if hasMarker(def["command"], def["entrypoint"]) {
+		return true
+	}
+
+	for variable, value := range treeAt(def, "environment") {
+		if hasMarker(value) && !p.derivedInEnvFile(variable) {
+			return true
+		}
+	}
+	return false
+}
+
+// derivedInEnvFile reports whether an env file of the project gives a variable a value with a $.
+// "compose config" does not show where a variable comes from.
+func (p Project) derivedInEnvFile(variable string) bool {
+	assignment := regexp.MustCompile(`(?m)^\s*(export\s+)?` + regexp.QuoteMeta(variable) + `\s*[=:].*\$`)
+	return slices.ContainsFunc(append(p.namedEnvFiles(), p.EnvFile()), func(path string) bool {
+		content, _ := os.ReadFile(path) // an env file can be optional
+		return assignment.Match(content)
+	})
 }
 
 // Environment returns the variables of a service. A variable without a value is nil.

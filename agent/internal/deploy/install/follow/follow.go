@@ -19,7 +19,7 @@ const (
 	// The pause before the next connection doubles, because systemd starts a process for each.
 	firstPause = 250 * time.Millisecond
 	maxPause   = 30 * time.Second
-	// answerTime limits each call of Look and of Log.
+	// answerTime limits each call of Look, Log and TagMoved.
 	answerTime = 15 * time.Second
 )
 
@@ -241,4 +241,15 @@ func (in *Installers) Log(ctx context.Context, service, rollout string) (api.Dep
 	}
 	defer conn.Close()
 	return protocol.Log(ctx, conn, rollout)
+}
+
+// TagMoved is protocol.TagMoved for a service.
+func (in *Installers) TagMoved(ctx context.Context, service, tag string) (bool, error) {
+	ctx, cancel := context.WithTimeout(ctx, answerTime)
+	defer cancel()
+	conn, err := in.dial(ctx, service)
+	if err != nil {
+		return false, err
+	}
+	return protocol.TagMoved(ctx, conn, tag)
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/gossip/gossip/agent/internal/deploy/install/compose"
+	"github.com/gossip/gossip/agent/internal/deploy/rollout/force"
 )
 
 // This file has rules for one-shots: containers that do their work and exit, such as migrations.
@@ -43,7 +44,7 @@ func (p *Plan) renewsOneShot(s compose.Service) bool {
 }
 
 // applyRelease completes the step of a service whose container has ${RELEASE} from the time of its
-// creation. A one-shot gets a new container. Any other service may hold data, so it only warns.
+// creation. A one-shot gets a new container. Any other service may hold data, so it is kept.
 func (p *Plan) applyRelease(s compose.Service, step Step) Step {
 	switch {
 	case step.Action.Creates():
@@ -52,10 +53,25 @@ func (p *Plan) applyRelease(s compose.Service, step Step) Step {
 		step.Action = Replace
 		step.Reason = "it is a one-shot that may have another release"
 	case s.UsesRelease && !p.in.isAwaitedOneShot(s.Name):
-		p.Warn("%s has ${RELEASE} in its settings, but keeps the value that its container was created with; "+
-			"remove it there, or %s", s.Name, addLabel)
+		p.checkKeptRelease(s)
 	}
 	return step
+}
+
+// checkKeptRelease objects if the program of a kept container would go on with an old release. In
+// other places, such as a label, the old value only warns.
+func (p *Plan) checkKeptRelease(s compose.Service) {
+	in := p.in
+	createdByThisDeploy := len(in.Attempted.Of(s.Name)) > 0
+	harms := s.PassesRelease && in.NewTag && s.Replicas > 0 && !createdByThisDeploy
+
+	// With the label, each deploy would restart a database.
+	remedy := "remove it there"
+	if !slices.ContainsFunc(in.Containers.Of(s.Name), hasData) {
+		remedy += ", " + addLabel
+	}
+	problem := s.Name + " has ${RELEASE} in its settings, but keeps the value that its container was created with"
+	p.Object(force.StaleRelease, harms, problem, remedy)
 }
 
 // Tolerates reports whether the failure of a container only warns, because it may be an old

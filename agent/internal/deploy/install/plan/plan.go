@@ -37,6 +37,7 @@ type Input struct {
 	// WithFiles means that files come or go. Otherwise the user manages the services that deploys do
 	// not replace, and History is zero.
 	WithFiles    bool
+	Release      string
 	NewTag       bool // a deploy brings another tag
 	FromSnapshot bool // Wanted is from saved settings, not from the files
 
@@ -50,6 +51,8 @@ type Input struct {
 	// Untouched is set in a rollback. It has the containers that have run since before the deploy,
 	// and mount no file that it has changed.
 	Untouched compose.Containers
+	// MissingPaths has the mounted paths that neither the host nor the release has.
+	MissingPaths []string
 
 	// The following tell a container of an earlier release from one that the user has started.
 	Declared      compose.Services // in the files, with inactive profiles; nil if they are not known

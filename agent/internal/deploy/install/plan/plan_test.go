@@ -37,6 +37,9 @@ func service(text string) compose.Service {
 			s.Optional = []string{value}
 		case "stamp":
 			s.UsesRelease = true
+		case "passes":
+			s.UsesRelease = true
+			s.PassesRelease = true
 		case "ends":
 			s.Ends = true
 		case "hook":
@@ -48,7 +51,7 @@ func service(text string) compose.Service {
 
 // input gives each service of the host a container. It may be "stopped", "crashing" or "foreign".
 func input(policy Policy, host, wanted string) Input {
-	in := Input{Policy: policy, WithFiles: true, NewTag: true, History: History{}.At(time.Time{}, nil), ComposeFiles: []string{filepath.FromSlash("/compose.yaml")}}
+	in := Input{Policy: policy, WithFiles: true, Release: "v2", NewTag: policy.Deploys(), History: History{}.At(time.Time{}, nil), ComposeFiles: []string{filepath.FromSlash("/compose.yaml")}}
 	for text := range strings.SplitSeq(host, ",") {
 		s := service(text)
 		c := compose.Container{ID: s.Name, Name: "/" + s.ContainerName}
@@ -113,8 +116,10 @@ func TestDecide(t *testing.T) {
 		{undo, "db changed label", "db", "replace", "keep"},
 		{undo, "db label", "db", "keep", ""},
 		{deploy, "cache crashing", "cache changed", "replace", "keep"},
-		{deploy, "db data=a", "db data=b changed label", "replace objects", "replace"},
-		{catchUp, "db data=a", "db data=b label", "replace objects", "replace"},
+		{deploy, "db data=a", "db data=b changed label", "replace objects", ""},
+		{catchUp, "db data=a", "db data=b label", "replace objects", ""},
+		{deploy, "db data=a", "db data=b changed", "keep objects", "keep"},
+		{Policy{RollsBack: true}, "app released data=b", "app released data=a", "replace", ""},
 		{catchUp, "db data=a", "db data=b changed, copy data=a", "keep skip objects", "keep create"},
 
 		{deploy, "db, init stopped", "db awaits=init, init", "keep start", ""},
@@ -128,6 +133,12 @@ func TestDecide(t *testing.T) {
 		{deploy, "db stopped data=a", "db stamp ends data=a", "start warns", ""},
 		{deploy, "cache stopped", "cache stamp", "start warns", ""},
 		{deploy, "cache", "cache stamp ends", "keep warns", ""},
+		{deploy, "cache", "cache passes", "keep objects", ""},
+		{deploy, "cache stopped", "cache passes", "start objects", ""},
+		{deploy, "cache", "cache passes label", "replace", ""},
+		{deploy, "notify stopped", "notify passes ends", "replace", ""},
+		{undo, "cache", "cache passes", "keep warns", ""},
+		{catchUp, "cache", "cache passes", "keep warns", ""},
 
 		{deploy, "cache", "app", "create stop", "create leave"},
 		{deploy, "tool foreign", "app", "create leave", ""},
@@ -142,8 +153,8 @@ func TestDecide(t *testing.T) {
 		{deploy, "worker released data=a", "jobs released data=a", "create stop", ""},
 		{undo, "worker released data=a", "app", "create stop", ""},
 
-		{deploy, "app released data=", "app released", "replace warns", ""},
-		{deploy, "app released data=", "app released data=", "replace warns", ""},
+		{deploy, "app released data=", "app released", "replace", ""},
+		{deploy, "app released data=", "app released data=", "replace", ""},
 		{deploy, "app released", "app released hook", "replace warns", ""},
 	} {
 		in := input(tt.policy, tt.host, tt.wanted)

@@ -74,7 +74,8 @@ func (p *Plan) decideWanted(s compose.Service) Step {
 	step.MustSucceed = p.mustSucceed(s, step.Action)
 	step = p.applyRelease(s, step) // another release alone is no reason why a one-shot must succeed
 
-	p.checkVolumes(s)
+	p.checkVolumes(s, step.Action)
+	p.checkReadOnlyMounts(s, step.Action)
 	p.checkDefinition(s, step)
 	if s.PreStart && p.replaced.Has(s.Name) && in.Deploys() {
 		p.Warn("a rollback fails if pre_start of %s rejects a newer schema; "+
@@ -239,25 +240,4 @@ func (in Input) editedOnHost(s compose.Service) bool {
 	previous := in.Previous.Named(s.Name)
 	isOld := func(c compose.Container) bool { return !c.Created.After(in.PreviousEnded) }
 	return len(previous) > 0 && previous[0].Hash != s.Hash && slices.ContainsFunc(in.Containers.Of(s.Name), isOld)
-}
-
-// checkVolumes objects if the release would leave the data of a service behind, and warns if an old
-// anonymous volume would hide the files of a new image.
-func (p *Plan) checkVolumes(s compose.Service) {
-	getsNewImage := p.in.NewTag && s.Released()
-	for _, c := range p.in.Containers.Of(s.Name) {
-		for _, m := range c.Mounts {
-			moves := movesData(s, m)
-			anonymous := m.Type == "volume" && m.Origin() == ""
-			switch {
-			case moves && p.in.WithFiles && !p.in.RollsBack:
-				isNew := p.in.addsOrChanges(s) || p.replaced.Has(s.Name) || !works(c)
-				problem := "the release gives a volume of " + s.Name + " another source, without the present data"
-				p.Object(force.MovedVolume, isNew, problem, "keep the source")
-			case !moves && anonymous && getsNewImage:
-				p.Warn("%s keeps its anonymous volume at %s, which hides the files of the new image there; "+
-					"remove that VOLUME, or name the volume if it has data", s.Name, m.Target())
-			}
-		}
-	}
 }

@@ -105,6 +105,12 @@ func Log(ctx context.Context, conn net.Conn, rollout string) (api.DeployLog, err
 	return api.DeployLog{Text: a.Log, Encrypted: a.Encrypted, File: a.LogFile}, err
 }
 
+// TagMoved reports whether the installed tag is known to name another build by now. It closes conn.
+func TagMoved(ctx context.Context, conn net.Conn, tag string) (bool, error) {
+	a, err := ask(ctx, conn, Call{CompareTag: tag})
+	return a.TagMoved, err
+}
+
 // ask sends req, returns the one answer, and closes conn.
 func ask(ctx context.Context, conn net.Conn, req Call) (a Answer, err error) {
 	err = exchange(ctx, conn, req, func(got Answer) bool {

@@ -63,6 +63,8 @@ type Call struct {
 	Log bool `json:"log,omitempty"`
 	// Download asks only for the images of an order.
 	Download *Call `json:"download,omitempty"`
+	// CompareTag asks whether this tag still names the images with which it was installed.
+	CompareTag string `json:"compare_tag,omitempty"`
 }
 
 // Answer ends each Call but a watch.
@@ -73,6 +75,7 @@ type Answer struct {
 	LogFile      string `json:"log_file,omitempty"`      // api.DeployLog.File
 	MissingImage bool   `json:"missing_image,omitempty"` // Error is a MissingImageError
 	Refused      bool   `json:"refused,omitempty"`       // Error is a RefusedError
+	TagMoved     bool   `json:"tag_moved,omitempty"`     // the answer to Call.CompareTag
 }
 
 // Report is what the installer knows about a service now.

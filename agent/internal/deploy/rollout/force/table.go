@@ -37,6 +37,9 @@ const (
 	MissingMount     Guard = "missing-mount"
 	RestoredFile     Guard = "restored-file"
 	ComposeName      Guard = "compose-name"
+	HiddenFiles      Guard = "hidden-files"
+	UnsetVariable    Guard = "unset-variable"
+	StaleRelease     Guard = "stale-release"
 )
 
 // What a guard protects.
@@ -198,5 +201,20 @@ var table = []row{
 		ComposeName, traffic,
 		"the Compose file has different names in the release and on the host",
 		"rename the file in the release",
+	},
+	{
+		HiddenFiles, traffic,
+		"an anonymous volume would hide changed files of the new image",
+		"remove the VOLUME, or move the files out of it",
+	},
+	{
+		UnsetVariable, traffic,
+		"the Compose project newly uses a variable that is not set",
+		"set the variable, or quote the password that has a dollar sign",
+	},
+	{
+		StaleRelease, traffic,
+		"a container that deploys do not replace has the release in its command or variables",
+		"remove the release there, or give the container the label gossip.replace",
 	},
 }

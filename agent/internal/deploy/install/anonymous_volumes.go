@@ -1,0 +1,165 @@
+package install
+
+import (
+	"archive/tar"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/gossip/gossip/agent/internal/deploy/install/compose"
+	"github.com/gossip/gossip/agent/internal/deploy/install/plan"
+	"github.com/gossip/gossip/agent/internal/deploy/rollout/force"
+)
+
+// A new container inherits the anonymous volumes of the old one, and Docker fills a volume only once.
+// So code below a VOLUME stays that of the first image. This file compares the two images there. It
+// does not read the volume, in which the application may have changed any file.
+
+// hidingVolume is an anonymous volume below which the new image has other files than the old one.
+type hidingVolume struct {
+	Service string `json:"service"`
+	Target  string `json:"target"`
+	Unknown bool   `json:"unknown,omitempty"` // the images could not be compared
+}
+
+// checkAnonymousVolumes returns a RefusedError if a volume would hide files of a deploy. It needs the
+// plan and the new images. Without anonymous volumes, it runs no command.
+func (r *replacement) checkAnonymousVolumes(ctx context.Context) error {
+	if !r.order.Deploys() {
+		return nil
+	}
+	if r.download.Hiding == nil {
+		r.download.Hiding = r.findHidingVolumes(ctx)
+	}
+
+	for _, v := range r.download.Hiding {
+		volume := "the anonymous volume of " + v.Service + " at " + v.Target
+		if v.Unknown {
+			r.warn("%s may hide files of the new image; Docker cannot show them", volume)
+			continue
+		}
+		const isNew = true
+		problem := volume + " hides files that the new image changes, so the old files stay in use"
+		r.order.findings.Object(force.HiddenFiles, isNew, problem, "remove that VOLUME, move the files out of it")
+	}
+	return r.order.refusal(r.order.findings)
+}
+
+// findHidingVolumes compares the images of the containers to replace. The result is nil only if none
+// of these has an anonymous volume.
+func (r *replacement) findHidingVolumes(ctx context.Context) (list []hidingVolume) {
+	replaced := r.plan.Containers(plan.Replace)
+	for _, s := range r.active.Named(replaced.Services()...) {
+		old := replaced.Of(s.Name)[0] // replicas have the same image and mounts
+		volumes := where(old.Mounts, compose.Attachment.Anonymous)
+		if len(volumes) == 0 {
+			continue
+		}
+		if list == nil {
+			list = []hidingVolume{}
+		}
+
+		next, err := r.image(ctx, s.ImageOf(r.order.Release))
+		if err != nil || next.ID == old.Image {
+			continue // Compose has yet to build the image, or it stays the same
+		}
+		for _, m := range volumes {
+			if !r.inherits(s, next, m.Target()) {
+				continue
+			}
+			if differs, err := r.differBelow(ctx, m.Target(), old.Image, next.ID); differs || err != nil {
+				list = append(list, hidingVolume{Service: s.Name, Target: m.Target(), Unknown: err != nil})
+			}
+		}
+	}
+	return list
+}
+
+// inherits reports whether a new container of a service keeps the anonymous volume at a path.
+func (p project) inherits(s compose.Service, next image, target string) bool {
+	if m, declared := s.Mounts[target]; declared {
+		return m.Source == ""
+	}
+	return next.hasVolume(target) || p.compose.InheritsAllVolumes()
+}
+
+// hasVolume reports whether the image has a VOLUME at a clean path.
+func (i image) hasVolume(target string) bool {
+	return slices.ContainsFunc(slices.Collect(maps.Keys(i.Config.Volumes)), func(path string) bool {
+		return filepath.Clean(path) == target
+	})
+}
+
+// differBelow reports whether the next image has files below a folder, and the old image has others.
+func (in Installer) differBelow(ctx context.Context, dir, oldID, nextID string) (bool, error) {
+	next, err := in.filesBelow(ctx, dir, nextID)
+	if err != nil || len(next) == 0 { // the usual case of a folder for data
+		return false, err
+	}
+	old, err := in.filesBelow(ctx, dir, oldID)
+	return !maps.Equal(old, next), err
+}
+
+// filesBelow returns digests of the files that an image puts into a new volume. It reads them from a
+// container that never starts.
+func (in Installer) filesBelow(ctx context.Context, dir, imageID string) (map[string]string, error) {
+	// These two commands outlast ctx, or an aborted deploy would leave the container behind.
+	complete := func(args ...string) (string, error) {
+		limited, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Minute)
+		defer cancel()
+		return in.System.Output(limited, docker(args...))
+	}
+	if err := ctx.Err(); err != nil {
+		return nil, err
+	}
+	id, err := complete("create", "--network=none", "--entrypoint=/none", "--volume="+dir, "--", imageID)
+	if err != nil {
+		return nil, err
+	}
+	id = strings.TrimSpace(id)
+	defer func() { _, _ = complete("rm", "--volumes", id) }()
+
+	// The files can be larger than the memory of the host.
+	archive, writer := io.Pipe()
+	defer archive.Close()
+	export := docker("cp", id+":"+dir+"/.", "-")
+	export.Stdout = writer
+	go func() {
+		_, err := in.System.Output(ctx, export)
+		_ = writer.CloseWithError(err)
+	}()
+	return digestFiles(archive)
+}
+
+// digestFiles reads a tar archive to its end. It ignores folders, owners and times, which builds of
+// the same files need not share.
+func digestFiles(archive io.Reader) (map[string]string, error) {
+	digests := map[string]string{}
+	files := tar.NewReader(archive)
+	for {
+		header, err := files.Next()
+		if errors.Is(err, io.EOF) {
+			_, err = io.Copy(io.Discard, archive) // the error of the command comes last
+			return digests, err
+		}
+		if err != nil {
+			return nil, err
+		}
+		if header.Typeflag == tar.TypeDir {
+			continue
+		}
+
+		content := sha256.New()
+		if _, err := io.CopyN(content, files, header.Size); err != nil {
+			return nil, err
+		}
+		digests[header.Name] = fmt.Sprintf("%o %s %x", header.Mode, header.Linkname, content.Sum(nil))
+	}
+}
