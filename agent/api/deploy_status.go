@@ -22,6 +22,9 @@ type DeployStatusRequest struct {
 	Service string
 	// Requests also asks the load balancers, for DeployStatus.FailedShare.
 	Requests bool `codec:",omitempty"`
+	// CompareTag asks for DeployStatus.TagMoved, which can take some seconds. It requires Service, and
+	// the right to deploy it.
+	CompareTag bool `codec:",omitempty"`
 }
 
 // DeployStatusResponse is sorted by name.
@@ -74,6 +77,9 @@ type DeployStatus struct {
 	// FailedShare is the share of the recent requests that got 5xx or no answer. It is 0 without
 	// DeployStatusRequest.Requests, and for a few stray errors.
 	FailedShare float64 `json:"failed_share,omitempty"`
+	// TagMoved has the hosts for which the tag of Release names another build than they have installed.
+	// It is set only for DeployStatusRequest.CompareTag.
+	TagMoved []string `json:"tag_moved,omitempty"`
 }
 
 // Unfinished returns the deploy that has not ended, or nil.

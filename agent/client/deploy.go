@@ -187,11 +187,7 @@ func (d *deploy) rollOut(ctx context.Context) error {
 		switch {
 		case other == nil && d.deployed():
 			// The release is stable already, so at most a repair is needed.
-			d.awaitObservations(ctx)
-			if err := d.verify(ctx); err != nil {
-				return err
-			}
-			return d.checkEarlierOutage(ctx)
+			return d.repeat(ctx)
 		case other == nil:
 			err = d.start(ctx)
 		case idOf(*other) != d.id || other.State == api.RolloutRollingBack:
@@ -217,7 +213,14 @@ func (d *deploy) rollOut(ctx context.Context) error {
 			return err
 		}
 	}
-	return d.finish(ctx)
+
+	if err := d.finish(ctx); err != nil {
+		return err
+	}
+	if d.id.Tag == d.previous { // only the files are new, so the hosts have pulled no image
+		return d.checkTag(ctx)
+	}
+	return nil
 }
 
 // awaitHosts reads the status until the hosts allow a deploy, for up to AwaitHosts. If they do not,
@@ -360,10 +363,13 @@ func (d *deploy) finish(ctx context.Context) error {
 
 		switch {
 		case r.State == api.RolloutPromoted && len(failedHosts(r)) == 0:
-			if err := d.verify(ctx); err != nil || !outage.Outlasts(r) {
+			if err := d.verify(ctx); err != nil {
 				return err
 			}
-			return d.outageError(r, r.FailedShare)
+			if outage.Outlasts(r) {
+				return d.outageError(r, r.FailedShare)
+			}
+			return d.checkRestarted(r)
 		case r.NoDriver:
 			err := d.takeOver(ctx, r)
 			if err == nil {

@@ -10,12 +10,15 @@ import (
 
 // DeployStatus returns the release of a service, what its hosts run, and its last deploys.
 func (c *Client) DeployStatus(ctx context.Context, service string) (api.DeployStatus, error) {
-	req := api.DeployStatusRequest{Service: service}
+	return c.deployStatus(ctx, api.DeployStatusRequest{Service: service})
+}
+
+func (c *Client) deployStatus(ctx context.Context, req api.DeployStatusRequest) (api.DeployStatus, error) {
 	resp, err := call[api.DeployStatusResponse](ctx, c, api.CommandDeployStatus, req)
 	if err != nil {
 		return api.DeployStatus{}, err
 	}
-	if service == "" || len(resp.Services) == 0 {
+	if req.Service == "" || len(resp.Services) == 0 {
 		return api.DeployStatus{}, errNoService
 	}
 	return resp.Services[0], nil

@@ -16,7 +16,16 @@ func (s Session) DeployStatus(ctx context.Context, req api.DeployStatusRequest) 
 		return api.DeployStatusResponse{}, err
 	}
 
+	if req.CompareTag { // root on each host asks a registry
+		if err := s.allowDeploy(access.Change, req.Service); err != nil {
+			return api.DeployStatusResponse{}, err
+		}
+	}
+
 	list, err := s.rollouts.Deploys(ctx, names, s.rolloutViewer())
+	if err == nil && req.CompareTag && req.Service != "" {
+		list[0].TagMoved, err = s.rollouts.TagMoved(ctx, list[0])
+	}
 
 	// Remove the values and the output of handlers that the caller may not see.
 	for _, status := range list {

@@ -99,7 +99,7 @@ func (h *webHost) answer(conn net.Conn) {
 	defer h.mu.Unlock()
 	answer := "{}"
 	switch {
-	case request["log"] != nil:
+	case request["log"] != nil, request["compare_tag"] != nil:
 	case h.state.diskFull:
 		h.order, answer = nil, `{"error": "no space left on device"}`
 	case request["purpose"] == "repair":

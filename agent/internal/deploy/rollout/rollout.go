@@ -92,6 +92,7 @@ type Manager struct {
 	claims     map[string]string     // by key: the ID of a rollout that this agent is about to start
 	polls      map[string]*pollState // by key
 	logs       map[string]logAnswer  // by key
+	tags       map[string]tagAnswer  // by service
 
 	downloads map[string]*download // by ID; mu protects it
 
@@ -117,6 +118,7 @@ func Start(ctx context.Context, cfg Config) *Manager {
 		claims:     map[string]string{},
 		polls:      map[string]*pollState{},
 		logs:       map[string]logAnswer{},
+		tags:       map[string]tagAnswer{},
 	}
 	// Of the reserved entries, only the records and the freeze concern rollouts.
 	m.watcher.Skip = func(key string) bool {

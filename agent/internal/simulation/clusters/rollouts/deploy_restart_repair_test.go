@@ -111,3 +111,46 @@ func TestSameDeployRepairsOnlyRepairableDrift(t *testing.T) {
 		}
 	})
 }
+
+func TestRepeatFailsIfTheTagHasMoved(t *testing.T) {
+	withInstallers(t, 3, func(_ *testing.T, f *fleet) {
+		f.change(1, func(s *server) { s.root.tagMoved = true })
+		f.change(2, func(s *server) { s.root.tagMoved = true })
+		f.job(0, "v1").fails("the tag v1 has moved to another build, but web keeps the earlier build on web1")
+		f.ordered("", "", "")
+
+		// A repair still takes place, and a new tag ends the failure.
+		f.change(2, func(s *server) { s.root.tagMoved = false })
+		f.change(1, func(s *server) { s.root.drift = api.DifferenceStopped })
+		f.job(0, "v1").fails("has moved")
+		f.ordered("", "repair", "")
+		f.change(1, func(s *server) { s.root.tagMoved = true })
+		f.job(0, "v2").succeeds()
+		f.job(0, "v2").succeeds()
+	})
+}
+
+func TestNewFilesFailIfTheTagHasMoved(t *testing.T) {
+	withInstallers(t, 2, func(_ *testing.T, f *fleet) {
+		files := f.files(f.newKey(0, 1), "a=1")
+		j := f.job(0, "v1", files)
+		f.awaitDeploy(1, hasUpdated)
+		f.change(0, func(s *server) { s.root.tagMoved = true })
+		j.fails("has moved")
+		f.ordered("deploy", "deploy")
+	})
+}
+
+func TestRestartFailsForHostsThatAreDown(t *testing.T) {
+	withInstallers(t, 5, func(t *testing.T, f *fleet) {
+		f.must(f.maintain(3, true, false))
+		f.kill(4)
+		f.seesFailed(0, 4)
+		f.job(0, "", restarting).fails("web was restarted, except on web4;")
+		f.ordered("restart", "restart", "restart")
+		f.job(0, "v2").succeeds()
+
+		f.must(f.client(0).ForceLeave(t.Context(), name(4), false))
+		f.job(0, "", restarting).succeeds()
+	})
+}

@@ -33,6 +33,7 @@ type installer struct {
 	wait      protocol.Wait // during an install
 	hangs     time.Duration // each install is stopped after this time, before any change
 	services  []string      // besides web; deploy one at a time
+	tagMoved  bool          // until the next install
 	// amend changes each report of an install, unless it is nil.
 	amend func(*protocol.Report)
 }
@@ -94,6 +95,7 @@ func (f *fleet) handle(s *server, env []string, release string) error {
 		return err
 	}
 	f.change(s.index, func(s *server) {
+		s.root.tagMoved = false
 		s.root.warns = slices.DeleteFunc(slices.Clone(s.root.warns), api.Drift.Repairable)
 		if s.root.last, s.root.drift = o, s.root.settings; o.Purpose == protocol.ForRollback {
 			s.root.drift = ""
@@ -160,6 +162,8 @@ func (f *fleet) serve(s *server, conn net.Conn) {
 		Log      bool
 		Rollout  string
 		Download *protocol.Order
+
+		CompareTag string `json:"compare_tag"`
 	}
 	if json.NewDecoder(conn).Decode(&req) != nil {
 		return
@@ -171,7 +175,13 @@ func (f *fleet) serve(s *server, conn net.Conn) {
 	}()
 	f.mu.Lock()
 	refusal := s.root.refusal
+	moved := s.root.tagMoved
 	f.mu.Unlock()
+	if req.CompareTag != "" {
+		time.Sleep(time.Second) // longer than an agent waits for an answer
+		_ = out.Encode(protocol.Answer{TagMoved: moved})
+		return
+	}
 	if req.Download != nil && refusal != "" && !req.Download.Force {
 		_ = out.Encode(protocol.Answer{Error: refusal, Refused: true})
 		return
