@@ -16,6 +16,8 @@ func TestContainers(t *testing.T)  { runJourney(t, (*cluster).agentsInContainers
 func TestFromConsul(t *testing.T)  { runJourney(t, (*cluster).moveFromConsul) }
 func TestInvitations(t *testing.T) { runJourney(t, (*cluster).invitations) }
 
+func TestBuilds(t *testing.T) { runJourney(t, (*cluster).buildsJourney, lastVersion(t)) }
+
 func TestDeploysWithCompose2(t *testing.T) { runJourney(t, deployJourney(withCompose2)) }
 func TestDeploysWithProgram(t *testing.T)  { runJourney(t, deployJourney(withProgram)) }
 
