@@ -75,3 +75,16 @@ func TestScopeOfADeploy(t *testing.T) {
 		}
 	}
 }
+
+func TestComparingATagNeedsTheRightToDeploy(t *testing.T) {
+	t.Parallel()
+	for level, denied := range map[access.Level]bool{access.Read: true, access.Write: false} {
+		compare := func() (api.DeployStatusResponse, error) {
+			req := api.DeployStatusRequest{Service: "web", CompareTag: true}
+			return sessionOf(access.Caller{Level: level}).DeployStatus(t.Context(), req)
+		}
+		if got := backendtest.Denied(reflect.ValueOf(compare)); got != denied {
+			t.Errorf("with the level %v: denied is %t", level, got)
+		}
+	}
+}
