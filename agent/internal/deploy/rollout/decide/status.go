@@ -267,12 +267,14 @@ func (r Rollout) shownResult(p Progress, m Member, report Report) Result {
 }
 
 // finalResult returns the result that the driver recorded for a member when the rollout ended. ok
-// means that it exists, and must be shown instead of the member's report: either a later rollout
-// has replaced the report, or the report may have changed since the promotion.
+// means that it exists, and must be shown instead of the member's report: a later rollout has
+// replaced the report, its last change has not arrived yet, or it may have changed since the promotion.
 func (p Progress) finalResult(member string, report Report) (final Result, ok bool) {
 	final, recorded := p.Results[member]
 	reportReplaced := report.Phase == api.PhaseWaiting // a missing report has this phase
-	return final, recorded && (reportReplaced || p.State == api.RolloutPromoted)
+	hasReturned := final.Phase == api.PhaseReturned || final.Phase == api.PhaseWithdrawn
+	reportLate := hasReturned && report.Phase != api.PhaseReturned
+	return final, recorded && (reportReplaced || reportLate || p.State == api.RolloutPromoted)
 }
 
 // stateNote explains to the operator what is unusual about a member's state, or returns "".
