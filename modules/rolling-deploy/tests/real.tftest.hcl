@@ -1,5 +1,5 @@
 # Test with real agents, one of them at GOSSIP_RPC_ADDR. They need the tag wave=canary or wave=rest,
-# and a handler that responds to the query release with "v1".
+# a handler for the event deploy, and one that responds to the query release with "v1".
 
 run "deploys" {
   command = apply

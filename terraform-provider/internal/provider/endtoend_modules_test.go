@@ -37,7 +37,7 @@ func TestModulesForReal(t *testing.T) {
 	cluster := agenttest.Cluster(t, "web", 2, func(i int, cfg *agent.Config) {
 		cfg.KeyringFile = agenttest.KeyringFile(t, key)
 		cfg.Tags = map[string]string{"svc:web": "8080", "wave": waves[i]}
-		cfg.EventHandlers = []string{"query:release=printf v1"}
+		cfg.EventHandlers = []string{"user:deploy=true", "query:release=printf v1"}
 	})
 	address := "GOSSIP_RPC_ADDR=" + cluster[0].RPCAddr()
 	t.Run("rolling-deploy", func(t *testing.T) {
@@ -95,6 +95,7 @@ func TestSecretsAreNotKept(t *testing.T) {
 	node := agenttest.Start(t, "n1", func(cfg *agent.Config) {
 		cfg.EncryptKey = "MDEyMzQ1Njc4OTAxMjM0NQ=="
 		cfg.RPCAuth = token
+		cfg.EventHandlers = []string{"user:secret=true"}
 	})
 	log := filepath.Join(t.TempDir(), "terraform.log")
 	w := newWorkspace(t, "GOSSIP_RPC_ADDR="+node.RPCAddr(), "GOSSIP_RPC_AUTH="+token, "TF_LOG=TRACE", "TF_LOG_PATH="+log,
