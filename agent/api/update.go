@@ -42,6 +42,9 @@ type ServiceUpdateRequest struct {
 	// Limits of the whole update, of each wait for load balancers, and of the wait for passing
 	// checks. 0 means DefaultUpdateTimeout, DefaultBalancerTimeout and DefaultStepTimeout.
 	Timeout, BalancerTimeout, CheckTimeout time.Duration
+	// Queue lets at most a quarter of the instances be updated at once. No wait for the turn then counts
+	// towards Timeout: the client must start that time again at each UpdateWaited.
+	Queue bool `codec:",omitempty"`
 }
 
 // Defaults of ServiceUpdateRequest.
@@ -63,7 +66,8 @@ type UpdateStep string
 const (
 	UpdateProgress UpdateStep = "progress"
 	UpdateWarning  UpdateStep = "warning"
-	UpdateReady    UpdateStep = "ready" // make the change, then send a ServiceUpdateFinishRequest
+	UpdateWaited   UpdateStep = "waited" // see ServiceUpdateRequest.Queue
+	UpdateReady    UpdateStep = "ready"  // make the change, then send a ServiceUpdateFinishRequest
 	UpdateDone     UpdateStep = "done"
 	UpdateFailed   UpdateStep = "failed"
 )

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"time"
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/api/frame"
@@ -24,10 +25,12 @@ func (c *Client) ServiceUpdate(ctx context.Context, req api.ServiceUpdateRequest
 	// The change must end at the timeout. The agent keeps the drain for api.UpdateGrace beyond that,
 	// so the wait for its records has a later limit.
 	timeout := cmp.Or(req.Timeout, api.DefaultUpdateTimeout)
-	changeCtx, cancelChange := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("the update took more than %v", timeout))
-	defer cancelChange()
-	ctx, cancel := context.WithTimeoutCause(ctx, timeout+2*api.UpdateGrace, errors.New("the agent does not answer"))
-	defer cancel()
+	deadline := time.Now().Add(timeout)
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	patience := timeout + 2*api.UpdateGrace
+	silence := time.AfterFunc(patience, func() { cancel(errors.New("the agent does not answer")) })
+	defer silence.Stop()
 
 	decode := func(body []byte) (r api.ServiceUpdateRecord, ok, last bool) {
 		err := frame.Decode(body, &r)
@@ -51,6 +54,9 @@ func (c *Client) ServiceUpdate(ctx context.Context, req api.ServiceUpdateRequest
 				return nil
 			case r.Step == api.UpdateFailed:
 				return &RemoteError{Command: api.CommandServiceUpdate, Message: r.Text}
+			case r.Step == api.UpdateWaited:
+				deadline = time.Now().Add(timeout)
+				silence.Reset(patience)
 			case progress != nil:
 				progress(r)
 			}
@@ -59,7 +65,10 @@ func (c *Client) ServiceUpdate(ctx context.Context, req api.ServiceUpdateRequest
 			}
 
 			// The service is drained. Make the change, and ask the agent to verify it.
-			if err := whileDrained(changeCtx, records, change, progress); err != nil {
+			changeCtx, cancelChange := context.WithDeadlineCause(ctx, deadline, fmt.Errorf("the update took more than %v", timeout))
+			err := whileDrained(changeCtx, records, change, progress)
+			cancelChange()
+			if err != nil {
 				return err
 			}
 			finish := api.ServiceUpdateFinishRequest{ID: r.ID}

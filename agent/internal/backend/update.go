@@ -103,20 +103,32 @@ func (b *Backend) update(ctx context.Context, req api.ServiceUpdateRequest, send
 		rollouts.Go(func() { b.cfg.Deploys.PreStop(limited) })
 		return b.cfg.Updates.PreStop(limited, r.Progress)
 	case api.UpdateChange:
-		r.Queue = queueTime(req, timeout)
+		deadline, _ := limited.Deadline()
+		changing, stop := context.WithCancelCause(ctx) // like limited, but its deadline can move
+		defer stop(nil)
+		expiry := time.AfterFunc(timeout, func() { stop(errTimeout) })
+		defer expiry.Stop()
+		if req.Queue {
+			// A change that is stopped halfway leaves the instance down, so no wait takes of its time.
+			r.Queue = queueTime(req, timeout)
+			r.Wait = min(r.Wait, timeout)
+			r.Waited = func() {
+				deadline = time.Now().Add(timeout)
+				expiry.Reset(timeout)
+				send(api.ServiceUpdateRecord{Step: api.UpdateWaited})
+			}
+		}
 		awaitChange := func(id uint64, changed <-chan struct{}) error {
 			send(api.ServiceUpdateRecord{Step: api.UpdateReady, ID: id})
-			deadline, _ := limited.Deadline()
 			return awaitClientChange(ctx, changed, deadline, errTimeout)
 		}
-		return b.changeInstances(limited, req, r, awaitChange, inform, warn)
+		return b.changeInstances(changing, req, r, awaitChange, inform, warn)
 	default:
 		return fmt.Errorf("unknown action %q", req.Action)
 	}
 }
 
-// queueTime returns update.Request.Queue. The wait takes half of the timeout, so that the other half
-// suffices for a change as long as those ahead of it.
+// queueTime returns update.Request.Queue. The updates ahead probably have the same timeout.
 func queueTime(req api.ServiceUpdateRequest, timeout time.Duration) *time.Duration {
 	switch {
 	case req.MinHealthy == 0: // the caller needs no other instance
@@ -124,7 +136,7 @@ func queueTime(req api.ServiceUpdateRequest, timeout time.Duration) *time.Durati
 	case req.Wait == 0:
 		return new(time.Duration(0))
 	default:
-		return new(max(req.Wait, timeout/2))
+		return &timeout
 	}
 }
 

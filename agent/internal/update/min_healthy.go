@@ -12,7 +12,6 @@ import (
 
 	"github.com/gossip/gossip/agent/internal/cluster/peer"
 	"github.com/gossip/gossip/agent/internal/registry"
-	"github.com/gossip/gossip/agent/internal/system/life"
 	"github.com/gossip/gossip/agent/internal/update/balancer"
 	"github.com/gossip/gossip/agent/internal/view"
 	"github.com/gossip/gossip/agent/service"
@@ -132,9 +131,9 @@ func (u *Update) awaitTurn(ctx context.Context) error {
 	for first := true; ; first = false {
 		until, err := u.enough(ctx, ticket, start)
 		if err == nil || time.Now().Before(until) {
-			if queued := u.checkQueue(ctx, ticket); queued != nil {
+			if groups, queued := u.checkQueue(ctx, ticket); queued != nil {
 				u.waitEnd = time.Now().Add(u.req.Wait)
-				until = start.Add(*u.req.Queue)
+				until = start.Add(time.Duration(groups) * *u.req.Queue)
 				err = queued
 			}
 		}
@@ -144,7 +143,7 @@ func (u *Update) awaitTurn(ctx context.Context) error {
 			}
 			u.reportWait(WaitTurn, err.Error())
 			delay := max(pause(start), turnPause)
-			if life.Sleep(ctx, min(delay, time.Until(until))) != nil {
+			if u.pauseForTurn(ctx, min(delay, time.Until(until))) != nil {
 				return err
 			}
 			continue

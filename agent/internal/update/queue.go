@@ -9,12 +9,13 @@ import (
 
 // checkQueue returns an error if this update must wait, because those ahead of it have a quarter of the
 // instances. It uses the tickets of min_healthy.go. An update of broken instances never waits.
+// groups is how many groups of updates can be ahead of this one.
 //
 // Only updates use up the quarter. If broken instances or silent agents did, an outage would block
 // the update that repairs it.
-func (u *Update) checkQueue(ctx context.Context, ticket uint64) error {
+func (u *Update) checkQueue(ctx context.Context, ticket uint64) (groups int, err error) {
 	if u.req.Queue == nil {
-		return nil
+		return 0, nil
 	}
 	own := map[string]int{} // instances that serve, by service
 	for _, s := range u.services() {
@@ -36,8 +37,8 @@ func (u *Update) checkQueue(ctx context.Context, ticket uint64) error {
 				continue
 			}
 		}
-		return fmt.Errorf("%w: at most %d of the %d instances of %s are updated at once",
+		return (working + limit - 1) / limit, fmt.Errorf("%w: at most %d of the %d instances of %s are updated at once",
 			ErrQueued, limit, working+own[name], name)
 	}
-	return nil
+	return 0, nil
 }

@@ -25,7 +25,7 @@ func TestAQuarterIsUpdatedAtOnce(t *testing.T) {
 		"ten":                  {hosts: 10, minimum: 1, queue: 5 * time.Minute, most: 2, done: 10},
 		"fifty":                {hosts: 50, minimum: 1, queue: 5 * time.Minute, most: 12, done: 50},
 		"a high minimum":       {hosts: 10, minimum: 8, queue: 5 * time.Minute, most: 2, done: 10},
-		"a short wait":         {hosts: 4, minimum: 1, queue: time.Minute, most: 1, done: 2},
+		"a short wait":         {hosts: 4, minimum: 1, queue: 20 * time.Second, most: 1, done: 2},
 		"half are broken":      {hosts: 8, broken: 4, minimum: 1, queue: 5 * time.Minute, most: 5, done: 8},
 		"half answer no agent": {hosts: 4, silent: []string{"h2", "h3"}, minimum: 1, queue: 5 * time.Minute, most: 1, done: 2},
 	} {

@@ -91,7 +91,7 @@ type Request struct {
 	// that do not serve anyway.
 	MinHealthy int
 	// Queue, if it is set, lets at most a quarter of the instances be updated at once. The update waits
-	// for a place at most so long. That time does not count towards Wait.
+	// so long for each group of updates that can be ahead of it. That time does not count towards Wait.
 	Queue *time.Duration
 	// NotLast has the names of services of which another instance must serve until the drain is complete.
 	NotLast []string
@@ -118,6 +118,8 @@ type Request struct {
 	Progress func(text string, warning bool)
 	// Waiting receives what the update waits for, also repeatedly. Optional.
 	Waiting func(code, text string)
+	// Waited is called after each pause in which Begin waits for its turn. Optional.
+	Waited func()
 }
 
 // The codes of Request.Waiting.
@@ -222,10 +224,19 @@ func (u *Update) acquire(ctx context.Context) (err error) {
 			return err
 		}
 		delay := min(pause(start), time.Until(u.waitEnd))
-		if life.Sleep(ctx, delay) != nil {
+		if u.pauseForTurn(ctx, delay) != nil {
 			return err
 		}
 	}
+}
+
+// pauseForTurn sleeps between two attempts to get the turn.
+func (u *Update) pauseForTurn(ctx context.Context, d time.Duration) error {
+	err := life.Sleep(ctx, d)
+	if err == nil && u.req.Waited != nil {
+		u.req.Waited()
+	}
+	return err
 }
 
 // Close ends the drain without waiting. Unless Finish has ended it before, the instances are

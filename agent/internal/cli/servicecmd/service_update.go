@@ -114,14 +114,15 @@ checks, and the restart happens in traffic. 'systemctl restart' waits; with --no
 and neither does 'kill'.
 
 If several hosts run this command, at most a quarter of the instances are updated at once, and at
-least one. The others wait for up to half of -timeout. With -min-healthy 0, none waits.
+least one. The others wait, and their -timeout begins with their turn. With -min-healthy 0, none
+waits.
 
 Exit code 0 means that the instances serve, and that no check is worse than before. If the command
 fails or is interrupted, the drain ends, and the instances get traffic as soon as their checks pass
 again. If the agent is lost, the drain ends and the command is stopped.`,
 		Setup: func(c *cli.Env, fs *flag.FlagSet) cli.Action {
 			r := c.RequestFlags(fs)
-			var req api.ServiceUpdateRequest
+			req := api.ServiceUpdateRequest{Queue: true}
 			drainFlags(fs, &req, "")
 			fs.DurationVar(&req.CheckTimeout, "check-timeout", api.DefaultStepTimeout,
 				"`TIME`: maximum wait for passing checks after the command (default 1m)")

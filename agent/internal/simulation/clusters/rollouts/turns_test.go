@@ -133,7 +133,7 @@ func (f *fleet) balance(part api.BalancerPart) *atomic.Bool {
 
 // tryUpdate runs 'service update' with a change.
 func (f *fleet) tryUpdate(i int, change func()) <-chan error {
-	result, req := make(chan error, 1), api.ServiceUpdateRequest{Service: "web", MinHealthy: 1, Wait: time.Minute, CheckTimeout: 5 * time.Second}
+	result, req := make(chan error, 1), api.ServiceUpdateRequest{Service: "web", MinHealthy: 1, Wait: time.Minute, CheckTimeout: 5 * time.Second, Queue: true}
 	go func() {
 		result <- f.client(i).ServiceUpdate(f.t.Context(), req, func(context.Context) error { change(); return nil }, func(api.ServiceUpdateRecord) {})
 	}()
@@ -156,6 +156,44 @@ func TestServiceUpdatesTakeAQuarterAtOnce(t *testing.T) {
 			f.must(<-result)
 		}
 	})
+}
+
+func TestWaitForATurnTakesNoTimeOfTheChange(t *testing.T) {
+	for name, c := range map[string]struct {
+		takes   time.Duration
+		minimum int
+		want    string // in each error
+	}{
+		"the last turn comes late":           {takes: 15 * time.Second, minimum: 1},
+		"it comes after the timeout":         {takes: 50 * time.Second, minimum: 1},
+		"a minimum makes them wait":          {takes: 15 * time.Second, minimum: 3},
+		"the timeout still stops the change": {takes: 61 * time.Second, minimum: 0, want: "took more than 1m0s"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withFleet(t, 4, "v1", func(t *testing.T, f *fleet) {
+				req := api.ServiceUpdateRequest{
+					Service: "web", MinHealthy: c.minimum, Wait: time.Minute, Drain: time.Second, Timeout: time.Minute, Queue: true,
+				}
+				change := func(ctx context.Context) error {
+					select {
+					case <-time.After(c.takes):
+						return nil
+					case <-ctx.Done():
+						return context.Cause(ctx)
+					}
+				}
+				results := make(chan error, len(f.hosts))
+				for i := range f.hosts {
+					go func() { results <- f.client(i).ServiceUpdate(t.Context(), req, change, nil) }()
+				}
+				for range f.hosts {
+					if err := <-results; (err == nil) != (c.want == "") || !strings.Contains(fmt.Sprint(err), c.want) {
+						t.Errorf("got %v, want %q", err, c.want)
+					}
+				}
+			})
+		})
+	}
 }
 
 func TestRolloutTakesTurnsInABackend(t *testing.T) {
