@@ -76,6 +76,9 @@ type Instance struct {
 	// TimedOut means that it is critical, and its checks have only timed out since they passed. It is
 	// set only for checks with just a path or a port, and only if the service sets no keep_critical.
 	TimedOut bool `json:"timed_out,omitempty"`
+	// Unanswered means that it is critical without TimedOut, although no check has rejected it: their
+	// last runs have timed out, or their ttl has expired. That does not change which instances get traffic.
+	Unanswered bool `json:"unanswered,omitempty"`
 	// Late means that it has KeepCritical, and still answers its HTTP checks, but after their timeout. So
 	// it is busy, and does not hang. See [Select].
 	Late bool `json:"late,omitempty"`
@@ -139,6 +142,7 @@ func (i Instance) Equal(o Instance) bool {
 		slices.Equal(i.Resolved, o.Resolved) &&
 		i.MaintenanceCode == o.MaintenanceCode &&
 		i.TimedOut == o.TimedOut &&
+		i.Unanswered == o.Unanswered &&
 		i.Late == o.Late &&
 		sameWeights &&
 		slices.Equal(i.Tags, o.Tags) &&

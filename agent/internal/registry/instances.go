@@ -131,12 +131,13 @@ type reported struct {
 	output     string
 	since      time.Time
 	timedOut   bool
+	unanswered bool
 	latePass   time.Time // each late answer can renew the time in which the instance is kept
 	portClosed bool
 }
 
 func reportedOf(r *check.Result) reported {
-	return reported{r.Status, r.Output, r.Since, r.TimedOut(), r.LatePass(), r.PortClosed}
+	return reported{r.Status, r.Output, r.Since, r.TimedOut(), r.Unanswered, r.LatePass(), r.PortClosed}
 }
 
 // Changed publishes a new result of a check, unless a refresh has already included it. Right after a
@@ -304,6 +305,7 @@ func (r *Registry) instance(s definition.Service, checks []Check) service.Instan
 	if r.keptForClosedPort(i.Status, s, checks) {
 		i.KeepCritical = true
 	}
+	i.Unanswered = i.Status == service.Critical && !i.TimedOut && unanswered(checks) && !r.leases[s.ID].evict()
 	i.Late = i.KeepCritical && answersLate(checks) && !r.leases[s.ID].evict()
 
 	i.Updating = i.Status != service.Maintenance && r.updating(s, last, known)

@@ -47,6 +47,13 @@ func passedBeforeTimeouts(checks []Check) (passed time.Time) {
 	return passed
 }
 
+// unanswered reports whether a check is critical, and the last failure of each such check was a timeout.
+func unanswered(checks []Check) bool {
+	critical := func(c Check) bool { return c.Result.Status == service.Critical }
+	rejects := func(c Check) bool { return critical(c) && !c.Unanswered }
+	return slices.ContainsFunc(checks, critical) && !slices.ContainsFunc(checks, rejects)
+}
+
 // answersLate reports whether a check is critical, and each such check of the service still gets late
 // answers. The instance is then busy, and does not hang.
 func answersLate(checks []Check) bool {

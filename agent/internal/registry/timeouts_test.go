@@ -87,3 +87,46 @@ func TestTimeouts(t *testing.T) {
 		})
 	}
 }
+
+func TestTimeoutOfAnyCheckIsNoRejection(t *testing.T) {
+	t.Parallel()
+	const withHost = `{"http":"http://127.0.0.1/","interval":"2s","timeout":"1s"}`
+	for n, tt := range []struct {
+		checks, steps string
+		want          bool
+	}{
+		{withHost, "pass hang", true},
+		{withHost, "error hang", true},
+		{withHost, "pass error", false},
+		{withHost, "pass hang error", false},
+		{withHost, "hang pass", false},
+		{`{"grpc":"127.0.0.1:80","interval":"2s","timeout":"1s"}`, "pass hang", true},
+		{`{"ttl":"8s","status":"passing"}`, "pass pass", true},
+		{withHost + `,{"ttl":"8s","status":"passing"}`, "pass error", false},
+	} {
+		onNode(t, fmt.Sprint(n, " ", tt.steps), func(n *node) {
+			var step atomic.Value
+			step.Store("error")
+			n.probe = func(string) service.Status {
+				switch step.Load() {
+				case "pass":
+					return service.Passing
+				case "hang":
+					time.Sleep(time.Second)
+				}
+				return service.Critical
+			}
+			n.restartAfter(0)
+			n.must(n.register(`{"name":"web","port":80,"checks":[` + tt.checks + `]}`))
+			for s := range strings.FieldsSeq(tt.steps) {
+				step.Store(s)
+				time.Sleep(6 * time.Second)
+			}
+			n.lock.Lock()
+			defer n.lock.Unlock()
+			if i := n.instances[0]; i.Unanswered != tt.want || i.KeepCritical {
+				n.t.Errorf("got %+v, want Unanswered %t", i, tt.want)
+			}
+		})
+	}
+}

@@ -70,6 +70,7 @@ func (m *Member) disableHostOnly(self netip.Addr) {
 		i.KeepCritical = false
 		i.Updating = false
 		i.TimedOut = false
+		i.Unanswered = false
 		i.Late = false
 		i.Output = fmt.Sprintf("%s is a loopback address, which only clients on its own host can use", i.Address)
 	}

@@ -14,7 +14,8 @@ import (
 //
 //	reason                                                      after          modes
 //	it is a former primary (primary.go)                         at once        TCP
-//	it is drained, or an operator has put it into maintenance   drain.timeout  TCP
+//	an operator has drained it, or put it into maintenance      drain.timeout  TCP
+//	an update or a shutdown drains it, and another one works    drain.timeout  TCP
 //	its check rejects it, and another server works              drain.timeout  TCP
 //	its member and its port are silent, and another one works   a minute       TCP, gRPC
 //
@@ -122,7 +123,7 @@ func (s *service) staysRetired(r Retired, want desired.Result, facts Facts) bool
 func (s *service) closeReason(r Retired, want desired.Result, replaceable, silent bool) (CloseReason, time.Duration) {
 	srv, _ := want.Server(r.Name)
 	switch {
-	case s.cfg.TCP && srv.EndsSessions():
+	case s.cfg.TCP && srv.EndsSessions() && (replaceable || !srv.DrainsBriefly()):
 		return closeDrained, s.cfg.Drain.Timeout
 	case s.cfg.TCP && srv.Rejects() && replaceable:
 		return closeRejected, s.cfg.Drain.Timeout

@@ -13,8 +13,9 @@ import (
 
 // withSessions returns a view in which the load balancer has sessions to each server. It takes the
 // letters of databases, and these: maintenance, an agent that starts, the weight 0 (z), critical with
-// keep_critical, deregistered (r), and passing but down in the load balancer (n). F, H and L are
-// failed, held and left with a silent port, and S is passing with one.
+// keep_critical, deregistered (r), passing but down in the load balancer (n), a script that times out
+// (x), and passing in an update (w). F, H and L are failed, held and left with a silent port, and S is
+// passing with one.
 func withSessions(states string, dial []netip.AddrPort) decide.View {
 	view := decide.View{
 		Members:  databases(strings.ToLower(states)),
@@ -32,6 +33,10 @@ func withSessions(states string, dial []netip.AddrPort) decide.View {
 			i.Status, i.MaintenanceCode = service.Maintenance, service.ByOperator
 		case 'a':
 			i.Status, i.MaintenanceCode = service.Maintenance, service.AwaitsRelease
+		case 'x':
+			i.Status, i.Unanswered = service.Critical, true
+		case 'w':
+			i.Drain, i.Updating = true, true
 		case 'z':
 			i.Weight = 0
 		case 'k':
@@ -82,6 +87,10 @@ func TestReasonsToCloseSessions(t *testing.T) {
 		"a drain":                     {history: "pp dp dp dp", fenced: "- - a a"},
 		"of the only instance":        {history: "p d d", fenced: "- - a"},
 		"an update":                   {history: "pp dp up", fenced: "- - a"},
+		"an update that only reloads": {history: "pp wp wp", fenced: "- - a"},
+		"an update of the only one":   {history: "p w w w", fenced: "- - - -"},
+		"an update of the last one":   {history: "pc wc wc wc", fenced: "- - - -"},
+		"an operator drains it too":   {history: "p w w d d", fenced: "- - - - a"},
 		"maintenance":                 {history: "pp mp mp", fenced: "- - a"},
 		"a drain in an old worker":    {history: "pp dp dp", fenced: "- - a", edit: onlyInOldWorker},
 		"a drain ends":                {history: "pp dp dp pp", fenced: "- - a -"},
@@ -97,6 +106,7 @@ func TestReasonsToCloseSessions(t *testing.T) {
 		"all checks fail together":        {history: "pp cc cc cc cp pp", fenced: "- - - - - -"},
 		"one of them stays rejected":      {history: "pp cc cc cp cp", fenced: "- - - - a"},
 		"overload":                        {history: "pp tp tp tp", fenced: "- - - -"},
+		"a script that times out":         {history: "pp xp xp xp", fenced: "- - - -"},
 		"overload with keep_critical":     {history: "pp kp kp kp", fenced: "- - - -"},
 		"the other is down in HAProxy":    {history: "pp cn cn cn", fenced: "- - - -"},
 		"the other is only held":          {history: "pp ch ch ch", fenced: "- - - -"},

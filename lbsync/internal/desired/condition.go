@@ -25,15 +25,24 @@ func (s Server) Declines() bool {
 	return s.FailsCheck() && !i.Drain && !i.TimedOut
 }
 
-// Rejects reports whether a live agent says that the server must not be used. With keep_critical, a
-// timeout looks like any other failure, so such a server does not count.
-func (s Server) Rejects() bool { return s.Alive() && s.Declines() && !s.decision.Instance.KeepCritical }
+// Rejects reports whether a live agent says that the server must not be used. No timeout says
+// so, and a server that is kept as a last resort does not count.
+func (s Server) Rejects() bool {
+	i := s.decision.Instance
+	return s.Alive() && s.Declines() && !i.Unanswered && !i.KeepCritical
+}
 
 // EndsSessions reports whether the server has a drain of any kind, or an operator's maintenance. The
 // weight 0, and the maintenance of an agent that starts, only stop new connections.
 func (s Server) EndsSessions() bool {
 	i := s.decision.Instance
 	return i.Drain || i.WhyMaintenance() == service.ByOperator
+}
+
+// DrainsBriefly reports whether only an update or a shutdown drains the server.
+func (s Server) DrainsBriefly() bool {
+	i := s.decision.Instance
+	return (i.Updating || i.ShuttingDown) && i.WhyMaintenance() != service.ByOperator
 }
 
 // Interrupted reports whether the server is out of service, and expected to return. Only the weight 0

@@ -12,12 +12,13 @@ import (
 // busy says which. A request in progress only ends late, but a session of a TCP service takes new
 // writes for ever. So such a drain waits until the load balancer has closed the sessions.
 //
-// If the load balancer cannot close them, an update goes on, because its restart ends them. A drain
-// for manual work is not confirmed.
+// If they cannot be closed, or stay because no other server works, an update goes on: its restart
+// ends them. A drain for manual work is not confirmed.
 func (t targetState) overdue(s config.Service, servers []pool.Server, busy string, forUpdate bool) verdict {
 	if s.TCP && t.cfg.PassesTCP(s.Name) {
 		closes := t.cfg.ClosesSessions(s.Name)
-		if closes && !t.hasClosed(s.Name, servers) {
+		stay := forUpdate && !hasAll(t.fenced, servers)
+		if closes && !stay && !hasAll(t.actual.Closed[s.Name], servers) {
 			return verdict{waits: busy}
 		}
 		if !closes && !forUpdate {
@@ -27,9 +28,9 @@ func (t targetState) overdue(s config.Service, servers []pool.Server, busy strin
 	return verdict{warning: busy + " after drain.timeout"}
 }
 
-// hasClosed reports whether the load balancer was found without TCP sessions to the servers.
-func (t targetState) hasClosed(service string, servers []pool.Server) bool {
+// hasAll reports whether the address of each server is in the list.
+func hasAll(list []netip.AddrPort, servers []pool.Server) bool {
 	return !slices.ContainsFunc(servers, func(s pool.Server) bool {
-		return !slices.Contains(t.actual.Closed[service], netip.AddrPortFrom(s.Addr, s.Port))
+		return !slices.Contains(list, netip.AddrPortFrom(s.Addr, s.Port))
 	})
 }

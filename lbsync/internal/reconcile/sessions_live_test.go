@@ -91,6 +91,30 @@ func TestConfirmedDrainTakesNoWrites(t *testing.T) {
 	}
 }
 
+func TestOnlyInstanceLosesItsSessionsOnlyToAManualDrain(t *testing.T) {
+	t.Parallel()
+	a, lb := startRedis(t, "a"), startTCPBalancer(t, runtimeTarget, "named")
+	lb.src.members(a(service.Passing))
+	answered(t, lb.loop, inUse("a"))
+	pooled := connectRedis(t, lb.Addr, "EXISTS a", ":1")
+
+	updating, update := drainedMember(a(service.Passing)), drainOf("a")
+	updating.Registered[1].Updating, update.Temporary = true, true
+	lb.src.members(updating)
+	if answer := answered(t, lb.loop, update); answer.Text == "" {
+		t.Error("the update gets no warning")
+	}
+	if _, err := askRedis(pooled, "PING"); err != nil {
+		t.Fatalf("the update has ended the session: %v", err)
+	}
+
+	lb.src.members(drainedMember(a(service.Passing)))
+	answered(t, lb.loop, drainOf("a"))
+	if reply, err := askRedis(pooled, "SET late 1"); err == nil {
+		t.Errorf("a write after the drain got %q", reply)
+	}
+}
+
 // Without the Runtime API, a reload leaves the session in an old worker.
 func TestSessionsThatCannotBeClosedDelayOnlyAManualDrain(t *testing.T) {
 	t.Parallel()

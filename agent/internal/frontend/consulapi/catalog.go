@@ -362,6 +362,7 @@ func sameDefinition(a, b service.Instance) bool {
 		i.Updating = false
 		i.ShuttingDown = false
 		i.TimedOut = false
+		i.Unanswered = false
 		i.Late = false
 		i.MaintenanceCode = ""
 	}

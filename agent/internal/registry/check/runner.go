@@ -56,6 +56,8 @@ type Result struct {
 	Passed time.Time
 	// Late means that the last failure was a passing answer after the timeout.
 	Late bool
+	// Unanswered means that the last failure was a timeout of any kind, or the end of a ttl.
+	Unanswered bool
 	// PortClosed means that the check is critical only because its script warns while the port of its
 	// service is closed. Output has only what the script has printed.
 	PortClosed bool
@@ -307,7 +309,7 @@ func (c *check) countDown(d time.Duration) {
 
 // expire makes a ttl check critical. The caller holds mu.
 func (r *Runner) expire(c *check) {
-	r.set(c, service.Critical, ttlExpired+strings.TrimPrefix(c.result.Output, ttlExpired))
+	r.set(c, TimedOut, ttlExpired+strings.TrimPrefix(c.result.Output, ttlExpired))
 }
 
 // Stop stops all checks, kills scripts that run, and waits until they have ended or ctx ends.
@@ -401,6 +403,9 @@ func (r *Runner) start(c *check) {
 	if c.result.Redirected {
 		out.status = service.Passing
 	}
+	if out.status == service.Critical && !c.def.AtInstance && took >= c.def.Timeout {
+		out.status = TimedOut // the probes report that only for a check of the instance
+	}
 	r.set(c, out.status, out.output)
 
 	pause := c.next(took)
@@ -437,6 +442,9 @@ func (r *Runner) set(c *check, runStatus service.Status, output string) {
 		raw = service.Critical
 	}
 	c.result.Raw = raw
+	if raw == service.Critical {
+		c.result.Unanswered = runStatus == TimedOut || runStatus == Late
+	}
 	c.result.Obstacle = ""
 	r.wake()
 
@@ -467,6 +475,7 @@ func (c *check) reportOutdated(now time.Time) bool {
 	stateDiffers := c.result.Status != c.reported.Status ||
 		c.result.Redirected != c.reported.Redirected ||
 		c.result.PortClosed != c.reported.PortClosed ||
+		c.result.Unanswered != c.reported.Unanswered ||
 		c.result.TimedOut() != c.reported.TimedOut() ||
 		!c.result.LatePass().Equal(c.reported.LatePass())
 	outputDue := c.result.Output != c.reported.Output && now.Sub(c.reportedAt) >= outputDelay
