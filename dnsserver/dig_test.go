@@ -56,7 +56,7 @@ func TestDig(t *testing.T) {
 		{args: "web2.node.gossip AAAA", want: []string{`IN\s+AAAA\s+fd00::2`, `EDNS: version: 0, flags:; udp: 1232`}},
 		{args: "web1.node.gossip TXT", want: []string{`TXT\s+"dc=eu"`}},
 		{args: "web.service.gossip SRV", want: []string{`0 25600 8080 web1\.node\.gossip\.`, `ADDITIONAL SECTION:\nweb1\.node\.gossip\.\s+5\s+IN\s+A\s+10\.0\.0\.1`}},
-		{args: "_web._tcp.service.gossip SRV", want: []string{`1 0 8082 web3\.node\.gossip\.`}},
+		{args: "_web._tcp.service.gossip SRV", want: []string{`1 256 8082 web3\.node\.gossip\.`}},
 		{args: "nope.gossip", want: []string{`status: NXDOMAIN`, `AUTHORITY SECTION:\ngossip\.\s+2\s+IN\s+SOA\s+ns-web1\.gossip\. hostmaster\.gossip\. 101 60 10 86400 2`}},
 		{args: "web1.node.gossip MX", want: []string{`status: NOERROR`, `ANSWER: 0, AUTHORITY: 1`}},
 		{args: "wEb1.nOde.gOssIp", want: []string{`;wEb1\.nOde\.gOssIp\.`, `wEb1\.nOde\.gOssIp\.\s+5\s+IN\s+A`}},

@@ -105,7 +105,7 @@ func TestAnswers(t *testing.T) {
 			answer: []string{
 				"_web._tcp.service.gossip. 0 SRV 0 25600 8080 web1.node.gossip.",
 				"_web._tcp.service.gossip. 0 SRV 0 12800 8081 web2.node.gossip.",
-				"_web._tcp.service.gossip. 0 SRV 1 0 8082 web3.node.gossip."},
+				"_web._tcp.service.gossip. 0 SRV 1 256 8082 web3.node.gossip."},
 			additional: []string{"web1.node.gossip. 5 A 10.0.0.1", "web2.node.gossip. 5 A 10.0.0.2",
 				"web2.node.gossip. 5 AAAA fd00::2", "web3.node.gossip. 5 AAAA fd00::3"}},
 		{name: "TXT of any octets", qname: "web1.node.gossip.", qtype: dns.TypeTXT,

@@ -1,9 +1,6 @@
 package zone
 
-import (
-	"math"
-	"sync/atomic"
-)
+import "sync/atomic"
 
 // DNS-based service discovery (DNS-SD, RFC 6763). All services are listed under _tcp: services do
 // not state their protocol and should be listed once.
@@ -22,7 +19,7 @@ type instanceSets struct {
 
 func (b *instanceSets) set(t Type) *RRset {
 	if b.built.Load() == nil {
-		srv := srvSet(b.policy, upTo(rankKept), func(yield func(*entry) bool) { yield(b.entry) }, math.MaxUint16) // all keep their weights
+		srv := srvSet(b.policy, upTo(rankKept), func(yield func(*entry) bool) { yield(b.entry) })
 		b.built.CompareAndSwap(nil, &[2]*RRset{srv, b.txtSet()})
 	}
 	switch t {

@@ -3,7 +3,6 @@ package zone
 import (
 	"cmp"
 	"iter"
-	"math"
 	"net/netip"
 	"slices"
 	"sync/atomic"
@@ -19,6 +18,7 @@ type group struct {
 	active         selection // the instances that get traffic
 
 	a, aaaa, srv, ptr, cname lazySet
+	activeSRV                lazySet // see active.go
 	alt                      atomic.Pointer[altSRV]
 }
 
@@ -60,8 +60,7 @@ func (g *group) set(t Type) *RRset {
 		return g.aaaa.get(func() *RRset { return g.addrSet(t) })
 	case TypeSRV:
 		return g.srv.get(func() *RRset {
-			sel := g.active.withBackups()
-			return srvSet(g.policy, sel, g.selected(sel), bestSRVPriority(sel, g.selected(sel)))
+			return srvSet(g.policy, g.active.withBackups(), g.selected(g.active.withBackups()))
 		})
 	case TypePTR:
 		return g.ptr.get(func() *RRset { return g.ptrSet() })
@@ -186,8 +185,8 @@ func (g *group) cnameSet() *RRset {
 
 // SRV weights are multiplied by 256 if they fit: HAProxy divides them by 256, which would make all
 // weights below 512 equal. If the largest does not fit, all are scaled by the same factor and
-// rounded up, so that HAProxy computes the original ratio. Only unused backups have the weight 0:
-// HAProxy ignores priorities, and treats that weight as "no traffic".
+// rounded up, so that HAProxy computes the original ratio. No weight is 0, which HAProxy treats as
+// "no traffic".
 const srvWeightScale = 256
 
 // scaledWeight returns the SRV weight for w, if top is the largest weight in the set.
@@ -200,28 +199,9 @@ func scaledWeight(w, top uint32) uint16 {
 	return uint16((uint64(w)*0xffff + uint64(top) - 1) / uint64(top))
 }
 
-// hasSRV reports whether an instance gets an SRV record. That requires a port and a host name.
-func (s selection) hasSRV(i instance) bool { return s.has(i) && i.port != 0 && i.host.Name != "" }
-
-// bestSRVPriority returns the priority of the SRV records that get traffic.
-func bestSRVPriority(sel selection, entries iter.Seq[*entry]) uint16 {
-	best := uint16(math.MaxUint16)
-	for p := range entries {
-		for _, inst := range p.instances {
-			if sel.hasSRV(inst) {
-				best = min(best, inst.priority)
-			}
-		}
-		if best == 0 {
-			break
-		}
-	}
-	return best
-}
-
 // srvSet builds the SRV records of the selected instances, sorted by priority and without
-// duplicates. Records with a worse priority than inUse get the weight 0.
-func srvSet(policy *policy, sel selection, entries iter.Seq[*entry], inUse uint16) *RRset {
+// duplicates. Instances without a port, and hosts without a name, get no record.
+func srvSet(policy *policy, sel selection, entries iter.Seq[*entry]) *RRset {
 	set := newSet(TypeSRV, policy)
 
 	// Find the largest weight, which determines the scale of all weights.
@@ -238,7 +218,7 @@ func srvSet(policy *policy, sel selection, entries iter.Seq[*entry], inUse uint1
 	}
 
 	set.SRV = make([]SRV, 0, selected)
-	hasDuplicates := addSRVRecords(set, sel, entries, maxWeight, inUse)
+	hasDuplicates := addSRVRecords(set, sel, entries, maxWeight)
 
 	// The next version of the zone can add or remove the records of single members, unless members
 	// affect each other: by a duplicate, by a weight so large that it rescales all, or by being stale.
@@ -250,13 +230,13 @@ func srvSet(policy *policy, sel selection, entries iter.Seq[*entry], inUse uint1
 // addSRVRecords fills an empty set with a record for each selected instance that has a port and a
 // host name, sorted by priority. maxWeight is the largest weight of the instances. It leaves out
 // duplicates, and reports whether there were any.
-func addSRVRecords(set *RRset, sel selection, entries iter.Seq[*entry], maxWeight uint32, inUse uint16) (hasDuplicates bool) {
+func addSRVRecords(set *RRset, sel selection, entries iter.Seq[*entry], maxWeight uint32) (hasDuplicates bool) {
 	built := 0 // records, including duplicates
 	hostByName := map[string]*Host{}
 	seen := map[SRV]struct{}{}
 	for p := range entries {
 		for _, inst := range p.instances {
-			if !sel.hasSRV(inst) {
+			if inst.port == 0 || !sel.has(inst) || inst.host.Name == "" {
 				continue
 			}
 			built++
@@ -266,9 +246,6 @@ func addSRVRecords(set *RRset, sel selection, entries iter.Seq[*entry], maxWeigh
 				Port:     inst.port,
 				Target:   inst.host,
 				member:   p.member,
-			}
-			if inst.priority > inUse {
-				rr.Weight = 0
 			}
 
 			// If the instance has its own address or host name, other members may publish the same.

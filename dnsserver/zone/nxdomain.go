@@ -12,7 +12,11 @@ func (z *Zone) lookupMissing(in *Zone, rel []byte, below bool, t Type) Result {
 		return Result{NoData, in, nil} // an empty non-terminal (RFC 8020)
 	}
 
-	// Two kinds of names exist without being stored: a service with several tags, and a tag with dots.
+	// Some names exist without being stored: the active instances of a service, a service with several
+	// tags, and a tag with dots.
+	if r, ok := z.lookupActive(in, rel, t); ok {
+		return r
+	}
 	if base, rest := splitTags(rel); rest != nil {
 		if outcome, set := in.lookupTags(base, rest, t); outcome != NXDomain {
 			return Result{outcome, in, set}

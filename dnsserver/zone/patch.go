@@ -82,20 +82,12 @@ func (b *patchBase) patched() *RRset {
 			}
 		}
 		if sel.hasAny(e.now) {
-			if ok := set.addEntry(e.now, sel, b.active.priority); !ok {
+			if ok := set.addEntry(e.now, sel); !ok {
 				return nil
 			}
 		}
 	}
-	if !old.beginsWith(b.active.priority) || !set.beginsWith(b.active.priority) {
-		return nil // the best instances have no SRV records, so backups have weights
-	}
 	return set
-}
-
-// beginsWith reports whether the best SRV record has this priority, or there is none.
-func (s *RRset) beginsWith(priority uint16) bool {
-	return len(s.SRV) == 0 || s.SRV[0].Priority == priority
 }
 
 // removeEntry removes a member's records. It reports false if that is not possible.
@@ -119,9 +111,8 @@ func (s *RRset) removeEntry(p *entry, sel selection) bool {
 }
 
 // addEntry adds a member's records to a set that is being patched. It reports false if they would
-// affect other records. The set must then be built from scratch. inUse is the priority that gets
-// traffic.
-func (s *RRset) addEntry(p *entry, sel selection, inUse uint16) bool {
+// affect other records. The set must then be built from scratch.
+func (s *RRset) addEntry(p *entry, sel selection) bool {
 	if p.host.A.Stale {
 		return false // the whole set becomes stale
 	}
@@ -139,7 +130,7 @@ func (s *RRset) addEntry(p *entry, sel selection, inUse uint16) bool {
 	}
 
 	// Build the SRV records of this member alone, and insert each at the end of its priority.
-	one := srvSet(&policy{}, sel, func(yield func(*entry) bool) { yield(p) }, inUse)
+	one := srvSet(&policy{}, sel, func(yield func(*entry) bool) { yield(p) })
 	if !one.patchable {
 		return false
 	}

@@ -96,33 +96,30 @@ func TestRanksWithPriorities(t *testing.T) {
 	}
 }
 
-// HAProxy ignores priorities, so only the weight 0 keeps it away from a backup.
-func TestUnusedBackupsHaveNoWeight(t *testing.T) {
+func TestActiveNameHasNoUnusedBackups(t *testing.T) {
 	t.Parallel()
-	first := zone.Service{Name: "web", Port: 80, Weight: 2}
-	backup := zone.Service{Name: "web", Port: 81, Weight: 3, Priority: 1}
-	last := zone.Service{Name: "web", Port: 82, Weight: 4, Priority: 2}
+	first := zone.Service{Name: "web", Port: 80}
+	backup := zone.Service{Name: "web", Port: 81, Priority: 1}
+	last := zone.Service{Name: "web", Port: 82, Priority: 2}
 	critical := zone.Service{Name: "web", Port: 80, Critical: true}
 	portless := zone.Service{Name: "web"}
-	heavier := backup
-	heavier.Weight = 9
 
 	for name, tt := range map[string]struct {
 		instances []zone.Service
 		want      []uint16
 	}{
-		"backups wait":               {[]zone.Service{first, backup, last}, []uint16{512, 0, 0}},
-		"the best backup takes over": {[]zone.Service{critical, backup, last}, []uint16{768, 0}},
-		"the first has no record":    {[]zone.Service{portless, backup, last}, []uint16{768, 0}},
-		"equal records appear once":  {[]zone.Service{first, backup, heavier}, []uint16{512, 0}},
+		"no backup":                  {[]zone.Service{first}, []uint16{80}},
+		"backups wait":               {[]zone.Service{first, backup, last}, []uint16{80}},
+		"the best backup takes over": {[]zone.Service{critical, backup, last}, []uint16{81}},
+		"the first has no record":    {[]zone.Service{portless, backup, last}, []uint16{81}},
 	} {
 		z := newZone(t, live("a", "10.0.0.1", tt.instances...))
 		var got []uint16
-		for _, rr := range lookup(t, z, "web.service.gossip", zone.TypeSRV).Answer.SRV {
-			got = append(got, rr.Weight)
+		for _, rr := range lookup(t, z, "_active._web._tcp.service.gossip", zone.TypeSRV).Answer.SRV {
+			got = append(got, rr.Port)
 		}
 		if !slices.Equal(got, tt.want) {
-			t.Errorf("%s: got %v, want %v", name, got, tt.want)
+			t.Errorf("%s: got the ports %v, want %v", name, got, tt.want)
 		}
 	}
 }

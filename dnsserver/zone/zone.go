@@ -8,6 +8,7 @@
 //	NODE.node                      A, AAAA, TXT    one member; TXT has its tags, one key=value a record
 //	SERVICE.service                A, AAAA, SRV    the live members that offer the service
 //	_SERVICE._tcp.service          SRV             the same in the form of RFC 2782; _udp likewise
+//	_active._SERVICE._tcp.service  SRV             the same without unused backups
 //	TAG.SERVICE.service            A, AAAA, SRV    instances with the service tag TAG; also _SERVICE._TAG
 //	VALUE.KEY.SERVICE.service      A, AAAA, SRV    those with the member tag KEY=VALUE; several pairs mean AND
 //	VALUE.KEY.tag                  A, AAAA         the live members whose tag KEY is VALUE

@@ -144,14 +144,7 @@ func (r *readers) checkSRV() {
 		}
 	}
 	r.compare("SRV", active, r.With(service.TrafficActive))
-
-	weightless := map[string]int{}
-	for _, w := range r.With(service.TrafficBackup) {
-		weightless[endpoint(cmp.Or(w.Host, w.Addr.Addr().String()), w.Addr.Port())] = 0
-	}
-	if !maps.Equal(backup, weightless) {
-		r.t.Errorf("%s: backups in SRV: got %v, want %v", r.Name, backup, weightless)
-	}
+	r.compare("backups in SRV", backup, r.With(service.TrafficBackup))
 }
 
 func (r *readers) get(h http.Handler, path string) []byte {

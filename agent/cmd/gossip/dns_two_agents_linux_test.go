@@ -200,7 +200,7 @@ func ports(socket string) string {
 	var out strings.Builder
 	for line := range strings.Lines(string(text)) {
 		// be_id be_name srv_id srv_name srv_addr ... srv_port is the 19th
-		if f := strings.Fields(line); len(f) > 18 && !strings.HasPrefix(f[0], "#") {
+		if f := strings.Fields(line); len(f) > 18 && !strings.HasPrefix(f[0], "#") && !strings.Contains(f[3], "-any") {
 			fmt.Fprintf(&out, " %s %s \n", f[4], f[18])
 		}
 	}

@@ -87,21 +87,23 @@ func TestHAProxySnippet(t *testing.T) {
 	}
 }
 
-// openWeb runs a server, and returns its port.
-func openWeb(t *testing.T, id string) string {
+// openWeb runs a server.
+func openWeb(t *testing.T, id string) *harness.Service {
 	t.Helper()
 	web := must(harness.NewService(id, nil))(t)
 	if err := web.Open(); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(web.Kill)
-	return strconv.Itoa(harness.Port(web.Addr))
+	return web
 }
 
 // startWeb runs a server, and registers it as an instance of a service.
-func startWeb(ctx context.Context, t *testing.T, s *harness.Stage, a *harness.Agent, service, id string) {
+func startWeb(ctx context.Context, t *testing.T, s *harness.Stage, a *harness.Agent, service, id string) *harness.Service {
 	t.Helper()
-	runGossip(ctx, t, s, a, "service", "register", "-name="+service, "-id="+id, "-port="+openWeb(t, id))
+	web := openWeb(t, id)
+	runGossip(ctx, t, s, a, "service", "register", "-name="+service, "-id="+id, "-port="+strconv.Itoa(harness.Port(web.Addr)))
+	return web
 }
 
 // startWithSnippet runs HAProxy with the snippet for the service web, and returns its address.
@@ -131,8 +133,9 @@ func TestHAProxySnippetSparesBackups(t *testing.T) {
 	need(t, "haproxy")
 	ctx, s := within(t), stage(t)
 	a := startAgent(ctx, t, s, harness.AgentConfig{Name: "a"})
-	startWeb(ctx, t, s, a, "web", "first")
-	startAgent(ctx, t, s, harness.AgentConfig{Name: "b", Args: []string{"-join=" + a.Gossip, "-tag=svc:web=" + openWeb(t, "backup") + ",p=1"}})
+	first := startWeb(ctx, t, s, a, "web", "first")
+	backup := fmt.Sprintf("-tag=svc:web=%d,p=1", harness.Port(openWeb(t, "backup").Addr))
+	startAgent(ctx, t, s, harness.AgentConfig{Name: "b", Args: []string{"-join=" + a.Gossip, backup}})
 	sees(ctx, t, a, "b", "alive")
 	addr := startWithSnippet(ctx, t, s, a)
 
@@ -140,6 +143,19 @@ func TestHAProxySnippetSparesBackups(t *testing.T) {
 	runGossip(ctx, t, s, a, "service", "maintenance", "first", "on")
 	awaitOnly(ctx, t, addr, "backup")
 	runGossip(ctx, t, s, a, "service", "maintenance", "first", "off")
+	awaitOnly(ctx, t, addr, "first")
+
+	// HAProxy needs no agent to turn to the backup, or to return.
+	a.Kill()
+	first.Kill()
+	for range 20 {
+		if text, err := harness.Get(ctx, addr); !strings.Contains(text, "hello from backup") {
+			t.Fatalf("got %q, %v; want the backup", text, err)
+		}
+	}
+	if err := first.Open(); err != nil {
+		t.Fatal(err)
+	}
 	awaitOnly(ctx, t, addr, "first")
 }
 

@@ -109,7 +109,7 @@ func TestConversion(t *testing.T) {
 		{"i.node.gossip", zone.TypeA, "nxdomain"},
 		{"web.service.gossip", zone.TypeA, "10.0.0.1"}, // b is a backup
 		{"web.service.gossip", zone.TypeAAAA, "fd00::1"},
-		{"web.service.gossip", zone.TypeSRV, "0 25600 8080 a.node.gossip.,1 0 8081 b.node.gossip."},
+		{"web.service.gossip", zone.TypeSRV, "0 25600 8080 a.node.gossip.,1 12800 8081 b.node.gossip."},
 		{"last.service.gossip", zone.TypeSRV, "nodata"},
 		{"lost.service.gossip", zone.TypeSRV, "nodata"},
 		{"web.role.tag.gossip", zone.TypeA, "10.0.0.1,10.0.0.2"},
