@@ -131,7 +131,7 @@ func (b *Backend) update(ctx context.Context, req api.ServiceUpdateRequest, send
 // queueTime returns update.Request.Queue. The updates ahead probably have the same timeout.
 func queueTime(req api.ServiceUpdateRequest, timeout time.Duration) *time.Duration {
 	switch {
-	case req.MinHealthy == 0: // the caller needs no other instance
+	case req.MinHealthy == 0, req.NoDrain: // the caller needs no other instance, or takes none away
 		return nil
 	case req.Wait == 0:
 		return new(time.Duration(0))

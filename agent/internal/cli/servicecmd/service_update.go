@@ -114,8 +114,8 @@ checks, and the restart happens in traffic. 'systemctl restart' waits; with --no
 and neither does 'kill'.
 
 If several hosts run this command, at most a quarter of the instances are updated at once, and at
-least one. The others wait, and their -timeout begins with their turn. With -min-healthy 0, none
-waits.
+least one. The others wait, and their -timeout begins with their turn. With -min-healthy 0 or
+-no-drain, this limit does not apply.
 
 Exit code 0 means that the instances serve, and that no check is worse than before. If the command
 fails or is interrupted, the drain ends, and the instances get traffic as soon as their checks pass

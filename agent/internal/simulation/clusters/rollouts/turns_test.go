@@ -196,6 +196,15 @@ func TestWaitForATurnTakesNoTimeOfTheChange(t *testing.T) {
 	}
 }
 
+func TestUpdateWithoutADrainDoesNotQueue(t *testing.T) {
+	withFleet(t, 4, "v1", func(t *testing.T, f *fleet) {
+		wait := f.update(0, time.Minute)
+		req := api.ServiceUpdateRequest{Service: "web", MinHealthy: 1, NoDrain: true, Queue: true}
+		f.must(f.client(1).ServiceUpdate(t.Context(), req, func(context.Context) error { return nil }, nil))
+		wait()
+	})
+}
+
 func TestRolloutTakesTurnsInABackend(t *testing.T) {
 	withFleet(t, 4, "v1", func(t *testing.T, f *fleet) {
 		empty := f.balance(zoneA)
