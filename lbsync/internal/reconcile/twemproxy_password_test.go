@@ -56,7 +56,7 @@ func TestPasswordIsNotAddedToAReadableFile(t *testing.T) {
 	}{
 		"new file":             {refused: true},
 		"readable file":        {mode: 0o644, refused: true},
-		"another password":     {mode: 0o644, existing: "old", refused: true},
+		"changed password":     {mode: 0o644, existing: "old"},
 		"existing password":    {mode: 0o644, existing: "'secret'"},
 		"private file":         {mode: 0o640},
 		"mode of the recipe":   {mode: 0o644, setting: `mode = "0640"`},

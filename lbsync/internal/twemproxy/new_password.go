@@ -2,6 +2,7 @@ package twemproxy
 
 import (
 	"fmt"
+	"maps"
 	"os"
 	"runtime"
 	"slices"
@@ -13,9 +14,10 @@ import (
 
 var _ adapter.SecretKeeper = (*Adapter)(nil)
 
-// CheckSecrets refuses to add a password to a file that all users can read. A password that the file
-// already has passes, so that its ring stays current. So does any configured mode: nutcracker in a
-// container may need 0644 in a private folder.
+// CheckSecrets refuses to add a password to a file that all users can read. A pool that has one there
+// passes, also with a new password: Redis has already changed it, so all requests would fail. Exposed
+// reports that file. Any configured mode passes too: nutcracker in a container may need 0644 in a
+// private folder.
 func (a *Adapter) CheckSecrets(files, rendered [][]byte) error {
 	f := a.cfg.Files[0]
 	if runtime.GOOS == "windows" || f.Mode != 0 {
@@ -27,8 +29,9 @@ func (a *Adapter) CheckSecrets(files, rendered [][]byte) error {
 	}
 
 	disclosed := passwords(files[0])
-	for _, password := range passwords(rendered[0]) {
-		if !slices.Contains(disclosed, password) {
+	values := slices.Collect(maps.Values(disclosed))
+	for pool, password := range passwords(rendered[0]) {
+		if disclosed[pool] == "" && !slices.Contains(values, password) {
 			return fmt.Errorf(`all users of this host could read redis_auth in %s; `+
 				`set mode = "0640" and group = "nutcracker" in the file block`, f.Dest)
 		}
@@ -36,16 +39,17 @@ func (a *Adapter) CheckSecrets(files, rendered [][]byte) error {
 	return nil
 }
 
-// passwords returns the values of redis_auth in a file.
-func passwords(text []byte) (list []string) {
+// passwords returns the values of redis_auth in a file, by pool.
+func passwords(text []byte) map[string]string {
 	var pools map[string]struct {
 		Password string `yaml:"redis_auth"`
 	}
 	_ = yaml.Unmarshal(text, &pools) // Check refuses an invalid file
-	for _, p := range pools {
+	found := map[string]string{}
+	for name, p := range pools {
 		if p.Password != "" {
-			list = append(list, p.Password)
+			found[name] = p.Password
 		}
 	}
-	return list
+	return found
 }
