@@ -153,10 +153,13 @@ func TestHAProxySnippetSparesBackups(t *testing.T) {
 			t.Fatalf("got %q, %v; want the backup", text, err)
 		}
 	}
-	if err := first.Open(); err != nil {
+	again := must(harness.NewService("again", nil))(t)
+	again.Addr = first.Addr
+	if err := again.Open(); err != nil {
 		t.Fatal(err)
 	}
-	awaitOnly(ctx, t, addr, "first")
+	t.Cleanup(again.Kill)
+	awaitOnly(ctx, t, addr, "again")
 }
 
 // runGossip runs a command for an agent, and returns its output.
