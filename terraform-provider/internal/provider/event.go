@@ -126,7 +126,10 @@ func (sh *shared) fire(ctx context.Context, timeout time.Duration, event firing,
 		if err != nil || len(receipts.Receipts) == 0 {
 			return node, receipts, err
 		}
-		return node, receipts, checkByDefault(receipts, event.Wait)
+		if err = checkByDefault(receipts, event.Wait); err == nil {
+			warnNoHandler(event.diags, event.Name, receipts)
+		}
+		return node, receipts, err
 	case wait.skipped():
 		return sh.fireAnyway(ctx, timeout, event)
 	}
@@ -181,9 +184,7 @@ func (sh *shared) fireAndWarn(ctx context.Context, timeout time.Duration, event 
 	}
 
 	warnDown(event.diags, event.Name, response)
-	if lacksHandler(response) {
-		event.diags.AddWarning(fmt.Sprintf("No handler ran for the event %q", event.Name), explain(errNoHandler))
-	}
+	warnNoHandler(event.diags, event.Name, response)
 	response.Receipts = slices.DeleteFunc(response.Receipts, isOnlySlow)
 	warnUnhandled(event.diags, event.Name, response)
 	return node, nil
@@ -254,9 +255,10 @@ func checkReceipts(response api.EventReceiptsResponse, accepted int64) error {
 }
 
 // checkByDefault is checkReceipts for an event without the argument wait, which has waited up to limit.
-// A handler may restart its agent, so results that a restart has lost are no failure.
+// A handler may restart its agent, so results that a restart has lost are no failure. A member that is
+// down may have the only handler, and would run it once for each repeated apply when it returns.
 func checkByDefault(response api.EventReceiptsResponse, limit time.Duration) error {
-	if lacksHandler(response) {
+	if lacksHandler(response) && len(response.Down) == 0 {
 		return errNoHandler
 	}
 
@@ -272,6 +274,13 @@ func checkByDefault(response api.EventReceiptsResponse, limit time.Duration) err
 		return &receiptsError{members: members, failed: failed}
 	}
 	return nil
+}
+
+// warnNoHandler reports errNoHandler where it must not fail the apply.
+func warnNoHandler(diags *diag.Diagnostics, event string, response api.EventReceiptsResponse) {
+	if lacksHandler(response) {
+		diags.AddWarning(fmt.Sprintf("No handler ran for the event %q", event), explain(errNoHandler))
+	}
 }
 
 // warnDown reports members that the result does not cover.

@@ -81,6 +81,19 @@ func TestEventBesideDeadMembers(t *testing.T) {
 	}
 }
 
+// A member that is down runs the event when it returns, once for each apply that has fired it.
+func TestEventWhoseOnlyHandlerIsDown(t *testing.T) {
+	t.Parallel()
+	agents := startHandlers(t, "", "", "user:deploy=true")
+	agenttest.Stop(t, agents[2])
+	agenttest.WaitMembers(t, agents[0], 1, "failed")
+
+	c := newCore(t, "gossip_event", agents[0].RPCAddr())
+	c.applyFails(deployWith(`"wait": {}`), "no handler ran")
+	c.wantWarning(c.fromJSON("{"+deployWith("")+"}"), "No handler ran")
+	c.applies(noChange, deployWith(""))
+}
+
 // The handler waits while its agent restarts, as one with "systemctl restart gossip" does.
 func TestHandlerRestartsItsAgent(t *testing.T) {
 	t.Parallel()
