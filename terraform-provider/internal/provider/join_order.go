@@ -16,6 +16,9 @@ import (
 // depends_on. But Terraform plans a block only after the plans of its dependencies have ended. So a
 // block that the provider has seen before the plan of a join ends cannot depend on that join.
 //
+// Nor can it see which of several joins a block depends on. They all add members to one cluster, so a
+// block must follow them all.
+//
 // An apply plans each change again, just before it makes it. So the same rule holds there, for blocks
 // that the plan has seen too late, as with -parallelism=1.
 
@@ -41,8 +44,11 @@ var joinNeeds = map[string]joinNeed{
 	"query":            eachJoin,
 }
 
+const adviceForSeveralJoins = "With several joins, `depends_on` must list every gossip_join of this provider block. " +
+	"If the joins are independent, give each, with its blocks, its own provider block with an alias"
+
 var errJoinPending = errors.New("a gossip_join of this provider block has not ended, so this block would miss its members; " +
-	"add `depends_on = [gossip_join.NAME]` to this block")
+	"add `depends_on = [gossip_join.NAME]` to this block. " + adviceForSeveralJoins)
 
 // joinOrder is what one provider block has seen in one plan or apply. It is safe for concurrent use.
 type joinOrder struct {
@@ -151,7 +157,7 @@ func (o *joinOrder) check(first bool) error {
 	slices.Sort(early)
 	return fmt.Errorf("blocks of these kinds do not wait for this join, and would miss its members: %s. "+
 		"Add `depends_on = [gossip_join.NAME]` to each of them. If this apply has created one already, "+
-		"also give the next apply `-replace` for it.\n\nIf the join must come after such a block, give that block a second "+
+		"also give the next apply `-replace` for it.\n\n%s.\n\nIf the join must come after such a block, give that block a second "+
 		"provider block with an alias. To destroy without a change of the configuration, use `-refresh=false`",
-		strings.Join(early, ", "))
+		strings.Join(early, ", "), adviceForSeveralJoins)
 }

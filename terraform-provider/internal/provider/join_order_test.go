@@ -121,6 +121,24 @@ func TestBlocksDoNotStartBesideAJoin(t *testing.T) {
 	}
 }
 
+// An event that waits for only one of two joins would miss the members of the other. Its author has
+// written a depends_on already, so the errors must say what else is needed.
+func TestEventBetweenTwoJoins(t *testing.T) {
+	t.Parallel()
+	a, peer := startWithKey(t, "n1", withHandlers), startWithKey(t, "n2", withHandlers)
+	peers := fmt.Sprintf(`"peers": [%q]`, peer.GossipAddr())
+	run := newRun(t, a.RPCAddr())
+	_, first := run.plan("gossip_join", peers, object{})
+	wantOrderError(t, "the first join", first(), false)
+
+	_, event := run.plan("gossip_event", `"name": "deploy"`, object{})
+	ofJoin, _ := run.plan("gossip_join", peers, object{})
+	for _, errs := range []string{ofJoin, event()} {
+		wantError(t, errs, "every gossip_join")
+		wantError(t, errs, "its own provider block")
+	}
+}
+
 // withHandlers gives an agent the handlers for clusterResources.
 func withHandlers(cfg *agent.Config) {
 	cfg.EventHandlers = []string{"user:deploy=echo done", "query:load=echo 1"}
