@@ -101,6 +101,37 @@ func TestExternalServiceExists(t *testing.T) {
 	wantPort(4)
 }
 
+// With create_before_destroy, a replacement looks like the resource of another configuration. Each
+// remedy that the error names must work.
+func TestExternalServiceCreatedBeforeItIsDestroyed(t *testing.T) {
+	t.Parallel()
+	a := agenttest.Start(t, "external-1", nil)
+	c := newCore(t, "gossip_external_service", a.RPCAddr())
+	apply := func(port int, replace, before bool) string {
+		b := c.fromJSON(fmt.Sprintf(`{"node": "rds", "name": "db", "address": "db.invalid", "port": %d}`, port))["this"]
+		b.replace, b.before = replace, before
+		return c.apply(map[string]block{"this": b})
+	}
+	for _, tt := range []struct {
+		port            int
+		replace, before bool
+		refused         bool
+		want            int
+	}{
+		{port: 1, before: true, want: 1},
+		{port: 1, replace: true, before: true, want: 1},
+		{port: 2, replace: true, before: true, refused: true, want: 1},
+		{port: 2, before: true, want: 2},
+		{port: 3, replace: true, want: 3},
+	} {
+		errs := apply(tt.port, tt.replace, tt.before)
+		if (errs != "") != tt.refused || strings.Contains(errs, "create_before_destroy") != tt.refused {
+			t.Errorf("%+v: got the errors %q", tt, errs)
+		}
+		c.configure().reads("gossip_service", `"name": "db"`, attributes{"endpoints.0": fmt.Sprint("db.invalid:", tt.want)})
+	}
+}
+
 // Only Consul's API shows the fields that the resource lacks.
 func TestExternalServiceKeepsOtherFields(t *testing.T) {
 	t.Parallel()

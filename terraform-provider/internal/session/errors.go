@@ -124,7 +124,9 @@ func (e *Error) Hint() string {
 	case errors.As(e.Err, &exists):
 		return "To manage this service, import it: `terraform import gossip_external_service.NAME '" + exists.Node + "/" +
 			exists.ID + "'`. To add a second instance, choose another `node` or `instance_id`. If you have renamed the " +
-			"resource, add a `moved` block."
+			"resource, add a `moved` block.\n\nIf this is a replacement with `create_before_destroy`, let Terraform update " +
+			"the service instead: omit `-replace` and `replace_triggered_by`, or run `terraform untaint`. Or remove " +
+			"`create_before_destroy`, also from the resources that depend on this one."
 	case errors.As(e.Err, &entry), errors.As(e.Err, &tags):
 		// The entry or the tags have changed since the plan.
 		return "Plan again and check the difference. To ignore such changes, set `overwrite = true`."
