@@ -95,7 +95,7 @@ func (r *entryResource) Schema(_ context.Context, _ resource.SchemaRequest, resp
 			"value_wo_version": optionalString("Any text or number. Change it together with `value_wo` to "+
 				"write the entry again.", stringvalidator.AlsoRequires(path.MatchRoot("value_wo"))),
 			"overwrite": optionalBool("Whether to overwrite or delete the entry even if it existed before " +
-				"the resource with another value, or has changed since the plan. If `false`, this is an error. Defaults to `false`."),
+				"the resource, or has changed since the plan. If `false`, this is an error. Defaults to `false`."),
 			"protect": optionalBool("Whether only rollouts may change the key, as after `gossip kv protect`. A new value then " +
 				"requires the block `rollout`. `false` removes the protection. If not set, the key keeps the protection that it has."),
 			"delete_protected": optionalBool("Whether destroying the resource deletes the entry even if it is protected. Apply " +

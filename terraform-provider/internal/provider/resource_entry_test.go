@@ -86,6 +86,18 @@ func TestEntryConflict(t *testing.T) {
 	succeeds(t, checkEntry(t, other, "k", "mine 3"))
 }
 
+// A destroy would delete an adopted entry, so an equal value is a conflict, too.
+func TestEntryWithAnEqualValueIsNotAdopted(t *testing.T) {
+	t.Parallel()
+	other, c := newEntryCore(t)
+	writeEntry(t, other, "k", "v")()
+	c.applyFails(`"key": "k", "value": "v"`, "terraform import gossip_entry.NAME 'k'")
+	if errs := c.apply(nil); errs != "" {
+		t.Fatal(errs)
+	}
+	succeeds(t, checkEntry(t, other, "k", "v"))
+}
+
 // The value of value_wo is never in the state, but changes of it on the agent are found.
 func TestEntrySecret(t *testing.T) {
 	t.Parallel()
@@ -124,8 +136,8 @@ func (c *core) taint() {
 	c.state["this"] = this
 }
 
-// A replacement with the same key overwrites the entry. If its second half fails or never runs, the next
-// apply completes it.
+// A replacement with the same key overwrites the entry. If its second half fails, the next apply
+// completes it. If that half never runs, no state has the entry, and it must be imported.
 func TestEntryReplacement(t *testing.T) {
 	t.Parallel()
 	other, c := newEntryCore(t)
@@ -147,7 +159,13 @@ func TestEntryReplacement(t *testing.T) {
 	if errs := c.applyPlan(firstHalf); errs != "" {
 		t.Fatal(errs)
 	}
-	c.applies(toCreate, value("4"))
+	c.applyFails(value("4"), "terraform import gossip_entry.NAME 'k'")
+	imported, errs := c.tryImport("k")
+	if errs != "" {
+		t.Fatal(errs)
+	}
+	c.state["this"] = imported
+	c.applies(noChange, value("4"))
 	wantNoDeletion()
 
 	// The plan has not shown this value.

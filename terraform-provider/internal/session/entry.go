@@ -79,11 +79,10 @@ func (a *Agent) takeEntry(ctx context.Context, write api.KVWrite, change func(ap
 	}
 	write.Flags = present.Flags // the resource has no argument for them
 
-	// A new resource adopts an entry that has its value. An earlier resource leaves such an entry behind
-	// if it is protected, or if the apply ends in the middle of a replacement. But the write must not
-	// end the rollout of another client.
+	// A destroy leaves a protected entry behind, so a new resource with its value adopts it. Any other
+	// entry may belong to another client, which would lose it when this resource is destroyed.
 	occupied := exists && write.If != nil && *write.If == 0
-	if occupied && bytes.Equal(present.Value, write.Value) && (present.Protected || present.Rollout == "") {
+	if occupied && present.Protected && bytes.Equal(present.Value, write.Value) {
 		write.If = &present.Version
 		occupied = false
 	}
