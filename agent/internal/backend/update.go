@@ -104,12 +104,14 @@ func (b *Backend) update(ctx context.Context, req api.ServiceUpdateRequest, send
 		return b.cfg.Updates.PreStop(limited, r.Progress)
 	case api.UpdateChange:
 		deadline, _ := limited.Deadline()
-		changing, stop := context.WithCancelCause(ctx) // like limited, but its deadline can move
-		defer stop(nil)
-		expiry := time.AfterFunc(timeout, func() { stop(errTimeout) })
-		defer expiry.Stop()
 		if req.Queue {
 			// A change that is stopped halfway leaves the instance down, so no wait takes of its time.
+			// The deadline of a context cannot move, so a timer stands in for it until the turn.
+			waiting, stop := context.WithCancelCause(ctx)
+			expiry := time.AfterFunc(timeout, func() { stop(errTimeout) })
+			defer func() { expiry.Stop(); stop(nil); cancel() }()
+			limited = waiting
+
 			r.Queue = queueTime(req, timeout)
 			r.Wait = min(r.Wait, timeout)
 			r.Waited = func() {
@@ -117,12 +119,16 @@ func (b *Backend) update(ctx context.Context, req api.ServiceUpdateRequest, send
 				expiry.Reset(timeout)
 				send(api.ServiceUpdateRecord{Step: api.UpdateWaited})
 			}
+			r.AfterTurn = sync.OnceValue(func() (rest context.Context) {
+				rest, cancel = context.WithDeadlineCause(ctx, deadline, errTimeout)
+				return rest
+			})
 		}
 		awaitChange := func(id uint64, changed <-chan struct{}) error {
 			send(api.ServiceUpdateRecord{Step: api.UpdateReady, ID: id})
 			return awaitClientChange(ctx, changed, deadline, errTimeout)
 		}
-		return b.changeInstances(changing, req, r, awaitChange, inform, warn)
+		return b.changeInstances(limited, req, r, awaitChange, inform, warn)
 	default:
 		return fmt.Errorf("unknown action %q", req.Action)
 	}
@@ -162,6 +168,9 @@ func (b *Backend) changeInstances(
 		return fmt.Errorf("%w; nothing was changed", err)
 	}
 	defer u.Close()
+	if r.AfterTurn != nil {
+		ctx = r.AfterTurn()
+	}
 
 	// Checks that fail before the change are excused. But if the last update has not passed, it may
 	// have broken them. The baseline then excuses only what already failed before that update.

@@ -71,6 +71,9 @@ func (u *Update) takeOut(ctx context.Context) error {
 	if u.req.NoDrain {
 		return nil
 	}
+	if u.req.AfterTurn != nil {
+		ctx = u.req.AfterTurn()
+	}
 
 	// Clients of DNS and HTTP cannot confirm a drain, so they get a fixed time to move away.
 	until := time.Now()

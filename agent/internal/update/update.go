@@ -120,6 +120,8 @@ type Request struct {
 	Waiting func(code, text string)
 	// Waited is called after each pause in which Begin waits for its turn. Optional.
 	Waited func()
+	// AfterTurn, if it is set, returns the context for the rest of Begin, once the turn has come.
+	AfterTurn func() context.Context
 }
 
 // The codes of Request.Waiting.
