@@ -81,17 +81,38 @@ func (l lastServer) stopApplication(ctx context.Context) {
 	}))(l.t)
 }
 
-// noRequestReachesStranger starts another program on the port of the web server.
-func (l lastServer) noRequestReachesStranger(ctx context.Context) {
+// keepsServer fails if a load balancer loses its server within a time.
+func (l lastServer) keepsServer(ctx context.Context, period time.Duration) {
+	l.t.Helper()
+	tick := time.NewTicker(time.Second)
+	defer tick.Stop()
+	for end := time.Now().Add(period); time.Now().Before(end); <-tick.C {
+		for _, b := range l.Balancers {
+			r := must(l.stage.Run(ctx, nil, "gossip-lbsync", "status", "-config", b.Name+".hcl"))(l.t)
+			if !strings.Contains(r.Stdout, "held: at least 1 must stay") {
+				l.t.Fatalf("%s: %+v", b.Name, r)
+			}
+		}
+	}
+}
+
+// listenAgain starts a program on the port of the web server.
+func (l lastServer) listenAgain(name string) *http.Server {
 	l.t.Helper()
 	var port net.Listener
 	must(0, loopback.Rebind(func() (err error) {
 		port, err = net.Listen("tcp", l.host.Web)
 		return err
 	}))(l.t)
-	stranger := &http.Server{Handler: harness.Web("a stranger"), ReadHeaderTimeout: time.Minute}
-	go func() { _ = stranger.Serve(port) }()
-	defer stranger.Close()
+	server := &http.Server{Handler: harness.Web(name), ReadHeaderTimeout: time.Minute}
+	go func() { _ = server.Serve(port) }()
+	return server
+}
+
+// noRequestReachesStranger starts another program on the port of the web server.
+func (l lastServer) noRequestReachesStranger(ctx context.Context) {
+	l.t.Helper()
+	defer l.listenAgain("a stranger").Close()
 
 	// HAProxy would mark the server as up within this time.
 	tick := time.NewTicker(100 * time.Millisecond)
@@ -183,7 +204,13 @@ func TestLastServerOfAFailedMember(t *testing.T) {
 	must(0, l.LB.Sees(ctx, l.host.Name, "failed"))(t)
 	l.keepsServing(ctx, 20*time.Second) // failed_grace, and several attempts to connect
 
+	// HAProxy drops the server for its own check. nginx keeps it, because its host still answers.
 	l.stopApplication(ctx)
+	all := l.Balancers
+	l.Balancers = all[:1]
 	l.awaitEmpty(ctx)
-	l.noRequestReachesStranger(ctx)
+	l.Balancers = all[1:]
+	l.keepsServer(ctx, 10*time.Second) // several refused attempts to connect
+	defer l.listenAgain("restarted").Close()
+	l.keepsServing(ctx, time.Second)
 }

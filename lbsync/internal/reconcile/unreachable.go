@@ -12,8 +12,9 @@ import (
 )
 
 // This file stands in for HAProxy's health check in nginx. A guard holds the last server of a failed
-// member, because only its agent may be down. Once that server is down too, the hold saves no request,
-// and whatever program gets its address later would get the requests.
+// member, because only its agent may be down. Once its host is silent too, the hold saves no request,
+// and whatever host gets its address later would get the requests. A refusal shows that the host lives.
+// Its program may only restart, and without its agent nothing would bring the server back.
 
 const (
 	// These two are the defaults of HAProxy's check, "inter" and "fall".
@@ -28,21 +29,19 @@ const (
 type heldDials struct {
 	failures int       // consecutive
 	down     time.Time // when failures reached its limit; zero before that
-	refused  bool      // the last failure was a refusal, so the network works
 }
 
 // after returns the state after one more attempt. A server that was down stays so, because a later
-// answer can come from another program.
+// answer can come from another host.
 func (h heldDials) after(at time.Time, err error) heldDials {
 	isCause := func(shortage error) bool { return errors.Is(err, shortage) }
 	switch {
-	case err == nil:
+	case err == nil, errors.Is(err, errno.ConnRefused):
 		h.failures = 0
 	case slices.ContainsFunc(errno.Shortages, isCause):
 		// This process lacks resources, which says nothing about the server.
 	default:
 		h.failures++
-		h.refused = errors.Is(err, errno.ConnRefused)
 	}
 
 	if h.failures >= heldDialFailures && h.down.IsZero() {
@@ -56,7 +55,7 @@ func (h heldDials) unreachable(at time.Time, isolated bool) bool {
 	if h.down.IsZero() {
 		return false
 	}
-	return h.refused || !isolated || at.Sub(h.down) >= isolatedWait
+	return !isolated || at.Sub(h.down) >= isolatedWait
 }
 
 // dialHeld connects to the held servers of nginx until ctx ends, and keeps l.unreachable current.
