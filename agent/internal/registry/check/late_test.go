@@ -101,26 +101,21 @@ func TestBusyIsLateAndHungIsSilent(t *testing.T) {
 				r.becomes(t, "late", interval+delay)
 
 				const period = 8 * time.Minute
-				before := s.asked.Load()
 				r.stays(t, "late", period)
-				if asked, want := s.asked.Load()-before, int64(period/interval); asked < want-1 || asked > want+1 {
-					t.Errorf("%d requests, want %d", asked, want)
-				}
-				result := r.Result("0")
-				if time.Since(result.Passed) > delay+interval || result.Output != "HTTP: status, after the timeout of 10s" {
+				if result := r.Result("0"); time.Since(result.Passed) > delay+interval+timeout {
 					t.Errorf("got %+v", result)
 				}
 
 				s.hangs.Store(true)
-				r.becomes(t, "silent", interval+timeout)
+				r.becomes(t, "silent", interval+2*timeout)
 				r.stays(t, "silent", period)
-				if open := s.open.Load(); open > maxOpenPerCheck {
+				if open := s.open.Load(); open > lateTimeouts {
 					t.Errorf("%d requests are open", open)
 				}
 
 				s.hangs.Store(false)
 				s.delay.Store(0)
-				r.becomes(t, "passing", interval)
+				r.becomes(t, "passing", interval+timeout)
 				r.stays(t, "passing", time.Minute)
 			})
 		}
@@ -174,7 +169,7 @@ func TestWhichAnswersAreNotLate(t *testing.T) {
 			s.delay.Store(int64(15 * time.Second))
 			r.becomes(t, "late", 17*time.Second)
 			tt.change(r, s)
-			r.becomes(t, tt.want, 30*time.Second)
+			r.becomes(t, tt.want, (15+22)*time.Second) // the last answer, and the silence
 			r.stays(t, tt.want, 2*time.Minute)
 		})
 	}
@@ -182,7 +177,7 @@ func TestWhichAnswersAreNotLate(t *testing.T) {
 
 func TestOpenRequestsAreLimitedAndEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		const checks = 100
+		const checks = 200
 		r, s := newBusyRig(t, checks, definition.Check{Interval: 2 * time.Second})
 		s.hangs.Store(true)
 		time.Sleep(2 * time.Minute)
@@ -206,5 +201,47 @@ func TestOpenRequestsAreLimitedAndEnd(t *testing.T) {
 		if open := s.open.Load(); open > 0 || len(r.open) > 0 {
 			t.Errorf("%d requests of removed checks are open, with %d places", open, len(r.open))
 		}
+	})
+}
+
+// A check that waits for late answers must not load a server more than one that gives up.
+func TestRequestsFollowOnlyAnswersAndTimeouts(t *testing.T) {
+	const s = time.Second
+	for _, tt := range []struct {
+		interval, timeout, delay, every time.Duration
+		want                            string
+	}{
+		{s, 5 * s, 1300 * time.Millisecond, 2300 * time.Millisecond, "passing"},
+		{2 * s, 10 * s, 9 * s, 11 * s, "passing"},
+		{2 * s, s, 2500 * time.Millisecond, 2 * s, "late"},
+		{2 * s, 10 * s, 11 * s, 12 * s, "late"},
+		{2 * s, 10 * s, 45 * s, 12 * s, "late"},
+		{30 * s, 10 * s, 15 * s, 30 * s, "late"},
+		{2 * s, 10 * s, time.Hour, 12 * s, "silent"},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			r, server := newBusyRig(t, 1, definition.Check{Interval: tt.interval, Timeout: tt.timeout})
+			server.delay.Store(int64(tt.delay))
+			time.Sleep(time.Minute)
+
+			const period = 8 * time.Minute
+			before := server.asked.Load()
+			r.stays(t, tt.want, period)
+			if asked, want := server.asked.Load()-before, int64(period/tt.every); asked < want-1 || asked > want+1 {
+				t.Errorf("%+v: %d requests, want %d", tt, asked, want)
+			}
+		})
+	}
+}
+
+func TestALateAnswerIsNoSecondFailure(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, s := newBusyRig(t, 1, definition.Check{Interval: 30 * time.Second, FailuresBeforeCritical: 2})
+		s.delay.Store(int64(11 * time.Second))
+		for s.open.Load() == 0 {
+			r.stays(t, "passing", time.Second)
+		}
+		s.delay.Store(0)
+		r.stays(t, "passing", time.Minute)
 	})
 }

@@ -63,7 +63,7 @@ func (r *Runner) with(id string, do func(*check)) {
 // restart clears the raw result, and starts a new run. The caller holds Runner.mu.
 func (c *check) restart() {
 	c.result.Raw = ""
-	c.dropPipeline()
+	c.dropBacklog()
 	switch {
 	case c.def.Type == definition.TypeTTL:
 		// Only a report gives it a new result.

@@ -54,7 +54,7 @@ type Result struct {
 	// Passed is when the last passing or late run began, for a check with only a path or a port. It is
 	// zero after any failure but a timeout, after Remeasure, and after a restart.
 	Passed time.Time
-	// Late means that the last failure was a passing answer after the timeout.
+	// Late means that passing answers arrive after the timeout.
 	Late bool
 	// Unanswered means that the last failure was a timeout of any kind, or the end of a ttl.
 	Unanswered bool
@@ -95,7 +95,7 @@ type Runner struct {
 	life    context.Context
 	stop    context.CancelFunc
 	lanes   lanes
-	open    chan struct{} // one for each open request of a pipeline
+	open    chan struct{} // one for each request that may wait for a late answer
 	running sync.WaitGroup
 	runs    atomic.Uint64
 
@@ -120,7 +120,7 @@ type check struct {
 	result  Result
 	port    portTest // only the present run uses it, without the lock
 
-	pipeline *pipeline // nil unless a run of an HTTP check is under way or due
+	backlog *backlog // nil unless a run of an HTTP check is under way, or the last one has timed out
 
 	// Of a ttl check.
 	timerSet, expires time.Time     // when the timer was set, and when it is due
@@ -201,7 +201,7 @@ func (r *Runner) add(def definition.Check, was *check) {
 func (c *check) end() {
 	c.removed = true
 	c.timer.Stop()
-	c.dropPipeline()
+	c.dropBacklog()
 	if c.cancel != nil {
 		c.cancel()
 	}
@@ -356,7 +356,7 @@ func (r *Runner) start(c *check) {
 	defer cancel()
 	c.cancel = cancel
 	lane := r.lanes.of(c.def, c.pace) // limits how many checks run at once
-	pipeline := r.pipelineOf(c)
+	backlog := r.backlogOf(c)
 	r.running.Add(1)
 	defer r.running.Done()
 	r.mu.Unlock()
@@ -364,12 +364,12 @@ func (r *Runner) start(c *check) {
 	var out outcome
 	var took time.Duration
 	lane.run(ctx, func() {
-		if pipeline != nil {
-			out, took = pipeline.run(ctx)
-			return
-		}
 		began := time.Now()
-		out = r.probe(ctx, c.def)
+		if backlog != nil {
+			out = r.probePatiently(ctx, c, backlog)
+		} else {
+			out = r.probe(ctx, c.def)
+		}
 		if r.cfg.Simulate == nil {
 			out.status = c.port.status(ctx, c.def, out.status)
 		}
@@ -390,7 +390,6 @@ func (r *Runner) start(c *check) {
 	}
 	if out.status == notStarted {
 		// The agent lacked resources, which says nothing about the service.
-		c.dropPipeline()
 		r.skip(c, out.output)
 		return
 	}
@@ -406,13 +405,11 @@ func (r *Runner) start(c *check) {
 	if out.status == service.Critical && !c.def.AtInstance && took >= c.def.Timeout {
 		out.status = TimedOut // the probes report that only for a check of the instance
 	}
-	r.set(c, out.status, out.output)
-
-	pause := c.next(took)
-	if c.continuePipeline(out.status, pause) {
-		pause = 0
+	if out.status != TimedOut {
+		c.dropBacklog() // answers to older requests would be outdated
 	}
-	c.timer.Reset(pause)
+	r.set(c, out.status, out.output)
+	c.timer.Reset(c.next(took))
 }
 
 // next returns how long to wait for the next run.

@@ -48,15 +48,20 @@ func (c *check) notePass(now time.Time, run service.Status) {
 		c.result.Passed = time.Time{}
 		c.result.Late = false
 	case run == TimedOut:
-		c.result.Late = false
+		c.result.Late = c.result.Late && c.answeredLate()
 	case run == Late:
-		// It renews a pass, or a steady overload would empty the service after five minutes.
-		c.result.Late = !c.result.Passed.IsZero()
-		if c.result.Late {
-			c.result.Passed = began
-		}
+		c.renewPass(began)
 	case c.tracker.status != service.Critical:
 		c.result.Passed = began
 		c.result.Late = false
+	}
+}
+
+// renewPass notes a late answer. It renews a pass, or a steady overload would empty the service after
+// five minutes.
+func (c *check) renewPass(sent time.Time) {
+	c.result.Late = !c.result.Passed.IsZero()
+	if c.result.Late {
+		c.result.Passed = sent
 	}
 }
