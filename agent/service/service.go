@@ -87,6 +87,9 @@ type Instance struct {
 	Updating bool `json:"updating,omitempty"`
 	// ShuttingDown means that the shutdown of its host drains it, and no operator does.
 	ShuttingDown bool `json:"shutting_down,omitempty"`
+	// Volatile means that it was registered at run time with an agent that has no data folder. So it
+	// also disappears when that agent restarts.
+	Volatile bool `json:"volatile,omitempty"`
 	// MaintenanceCode is set with the status Maintenance. Read it with [Instance.WhyMaintenance].
 	MaintenanceCode MaintenanceCode `json:"maintenance_code,omitempty"`
 
@@ -144,6 +147,7 @@ func (i Instance) Equal(o Instance) bool {
 		i.TimedOut == o.TimedOut &&
 		i.Unanswered == o.Unanswered &&
 		i.Late == o.Late &&
+		i.Volatile == o.Volatile &&
 		sameWeights &&
 		slices.Equal(i.Tags, o.Tags) &&
 		maps.Equal(i.Meta, o.Meta) &&

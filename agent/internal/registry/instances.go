@@ -310,6 +310,9 @@ func (r *Registry) instance(s definition.Service, checks []Check) service.Instan
 
 	i.Updating = i.Status != service.Maintenance && r.updating(s, last, known)
 	i.ShuttingDown = i.Drain && r.leases[s.ID].forShutdown() && !r.drainedByOperator(s.ID)
+	_, configured := r.configured[s.ID]
+	_, registered := r.registered[s.ID]
+	i.Volatile = registered && !configured && r.cfg.Path == ""
 	s.Weights.Apply(&i)
 	inheritedMaintenance := i.Status == service.Maintenance && !r.states[s.ID].Maintenance
 	describe(&i, s, checks, last, inheritedMaintenance)

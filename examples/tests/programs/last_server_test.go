@@ -195,6 +195,29 @@ func TestLastServerOutlastsRestartsOfAgents(t *testing.T) {
 	l.keepsServing(ctx, period)
 }
 
+func TestLastServerOutlastsAnAgentThatForgetsIt(t *testing.T) {
+	t.Parallel()
+	ctx := within(t)
+	l := startLastServer(ctx, t)
+
+	// Move the service from the file into the memory of the agent.
+	must(l.stage.Write("web-1/web.hcl", ""))(t)
+	must(l.host.Must(ctx, "reload"))(t)
+	l.awaitEmpty(ctx)
+	_, port, _ := net.SplitHostPort(l.host.Web)
+	must(l.host.Must(ctx, "service", "register", "-name=web", "-port="+port))(t)
+	for _, b := range l.Balancers {
+		must(0, harness.Eventually(ctx, func() error {
+			_, err := harness.Get(ctx, b.Addr)
+			return err
+		}))(t)
+	}
+
+	l.host.Kill()
+	l.restart(l.host.Agent)
+	l.keepsServing(ctx, 8*time.Second)
+}
+
 func TestLastServerOfAFailedMember(t *testing.T) {
 	t.Parallel()
 	ctx := within(t)

@@ -28,8 +28,12 @@ func (s *service) updateWithdrawals(view View, want desired.Result) {
 	// With a misspelled name of the service, each instance would seem to be deregistered.
 	provenSelection := s.provenSelection == s.selection || len(want.Servers) > 0
 
-	for _, i := range s.instances {
+	for name, i := range s.instances {
 		i.withdrawal = withdrawal{}
+		if srv, listed := want.Server(name); listed && srv.Volatile() != i.Volatile {
+			i.Volatile = srv.Volatile()
+			s.unsaved = true
+		}
 
 		// An agent that has restarted without its data learns of a member before it has its instances.
 		i.wasUnknown = i.Ask == instance.Vanished || (i.wasUnknown && i.Ask == instance.Withdrew)
@@ -38,7 +42,8 @@ func (s *service) updateWithdrawals(view View, want desired.Result) {
 		}
 
 		// The node of an external service is listed as left once its last instance is deregistered.
-		i.withdrawal.deregistered = provenSelection && view.index.Deregistered(s.cfg.Spec, i.Server)
+		// A volatile instance disappears in the same way if its agent has only restarted.
+		i.withdrawal.deregistered = provenSelection && !i.Volatile && view.index.Deregistered(s.cfg.Spec, i.Server)
 		if i.Ask == instance.Withdrew {
 			i.withdrawal.replaced = anyWanted
 			i.withdrawal.mayBeEmpty = s.cfg.Guard.AllowEmpty

@@ -231,3 +231,27 @@ func TestWhichServersAreUnchecked(t *testing.T) {
 		}
 	}
 }
+
+func TestAnAgentForgetsAVolatileInstance(t *testing.T) {
+	t.Parallel()
+	for name, tt := range map[string]struct {
+		with          []setting
+		members, want string
+	}{
+		"the last server":        {nil, "a", "a"},
+		"beside a wanted server": {nil, "a b", "b"},
+		"allow_empty":            {[]setting{allowEmpty}, "a", ""},
+	} {
+		for _, restarts := range []bool{false, true} {
+			services := selectsBlue(tt.with...)
+			d := decide.New(services, nil)
+			ready(d, blue(tt.members, 1, func(m *api.Member) { m.Registered[0].Volatile = true }))
+			if restarts {
+				d = restart(t, d, services)
+			}
+			if got := ready(d, blue(tt.members, 1, withdrawals["deregistered"].change)); got != tt.want {
+				t.Errorf("%s, restarts %t: %q have traffic, want %q", name, restarts, got, tt.want)
+			}
+		}
+	}
+}

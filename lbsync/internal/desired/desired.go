@@ -150,6 +150,9 @@ func (s Server) Selected() bool { return s.decision.Traffic != service.TrafficNo
 // Held reports whether the server is selected only because the agent holds its failed member.
 func (s Server) Held() bool { return s.Selected() && s.Ask == instance.Failed }
 
+// Volatile reports whether the agent of the server forgets it in a restart.
+func (s Server) Volatile() bool { return s.decision.Instance.Volatile }
+
 // Starting reports whether the server is in maintenance because its agent has not caught up since its start.
 func (s Server) Starting() bool {
 	i := s.decision.Instance
