@@ -82,6 +82,9 @@ type Instance struct {
 	// Late means that it has KeepCritical, and still answers its HTTP checks, but after their timeout. So
 	// it is busy, and does not hang. See [Select].
 	Late bool `json:"late,omitempty"`
+	// Busy means that it is not critical, but an HTTP check has lately needed much of its timeout. So it
+	// has no room for the requests of late instances.
+	Busy bool `json:"busy,omitempty"`
 	// Updating means that only an update drains it, and that it could take requests before. Status is
 	// still the real result of its checks.
 	Updating bool `json:"updating,omitempty"`
@@ -147,6 +150,7 @@ func (i Instance) Equal(o Instance) bool {
 		i.TimedOut == o.TimedOut &&
 		i.Unanswered == o.Unanswered &&
 		i.Late == o.Late &&
+		i.Busy == o.Busy &&
 		i.Volatile == o.Volatile &&
 		sameWeights &&
 		slices.Equal(i.Tags, o.Tags) &&

@@ -38,7 +38,8 @@ type Decision struct {
 //   - Flapping instances get no traffic if at least half of the usable instances of their priority
 //     are steady.
 //   - If no instance is usable, critical ones with KeepCritical take their place.
-//   - Late instances serve beside the usable ones of their priority if they outnumber them.
+//   - Late instances serve beside the usable ones of their priority if they outnumber them, and one
+//     of those is busy.
 //
 // The tests read their cases from agenttest/situation/table.go. Other files decide the inputs:
 //
@@ -134,7 +135,8 @@ func (d *Decision) late() bool {
 
 // overloadedPriorities returns the priorities that have usable instances, but more late ones. These
 // few would otherwise get all requests, and be overloaded in turn. A priority without a usable
-// instance is left out, so that a healthy backup takes over.
+// instance is left out, so that a healthy backup takes over. So is one whose usable instances are all
+// quick: as long as they bear the requests, the late ones are slow for another reason.
 func overloadedPriorities(pool []*Decision) map[uint16]bool {
 	if !slices.ContainsFunc(pool, (*Decision).late) {
 		return nil
@@ -142,9 +144,11 @@ func overloadedPriorities(pool []*Decision) map[uint16]bool {
 
 	usable := map[uint16]int{}
 	late := map[uint16]int{}
+	busy := map[uint16]bool{}
 	for _, d := range pool {
 		if d.State.Usable() {
 			usable[d.Instance.Priority]++
+			busy[d.Instance.Priority] = busy[d.Instance.Priority] || d.Instance.Busy
 		} else if d.late() {
 			late[d.Instance.Priority]++
 		}
@@ -152,7 +156,7 @@ func overloadedPriorities(pool []*Decision) map[uint16]bool {
 
 	overloaded := map[uint16]bool{}
 	for priority, n := range usable {
-		overloaded[priority] = late[priority] > n
+		overloaded[priority] = late[priority] > n && busy[priority]
 	}
 	return overloaded
 }

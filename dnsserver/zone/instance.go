@@ -17,6 +17,7 @@ type instance struct {
 	weight         uint32
 	port, priority uint16
 	rank           rank
+	busy           bool // it is usable, and Service.Busy
 }
 
 // newInstance returns the instance for one of the member's services, with the rank that decides
@@ -36,6 +37,7 @@ func (n *node) newInstance(cfg *settings, s *Service, old *node) instance {
 	i.port = s.Port
 	i.weight = cmp.Or(s.Share, uint32(s.Weight))
 	i.priority = s.Priority
+	i.busy = s.Busy && !s.Critical
 	switch {
 	case s.Critical && s.KeepCritical && s.Late:
 		i.rank = rankLate

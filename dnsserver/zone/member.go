@@ -40,8 +40,9 @@ type Service struct {
 	Drain    bool     // excluded from answers
 	// KeepCritical puts a critical instance into the answers that would otherwise be empty.
 	KeepCritical bool
-	// Late instances with KeepCritical also join the usable ones of their priority if they outnumber them.
-	Late bool
+	// Late instances with KeepCritical also join the usable ones of their priority if they outnumber them,
+	// and one of those is Busy.
+	Late, Busy bool
 	// Flapping instances are excluded from answers if at least half of the usable instances of their
 	// priority are steady.
 	Flapping bool
@@ -61,7 +62,7 @@ func (s *Service) equal(o *Service) bool {
 	if s.Critical != o.Critical || s.KeepCritical != o.KeepCritical || s.Late != o.Late {
 		return false
 	}
-	if s.Drain != o.Drain || s.Flapping != o.Flapping {
+	if s.Drain != o.Drain || s.Flapping != o.Flapping || s.Busy != o.Busy {
 		return false
 	}
 	return slices.Equal(s.Tags, o.Tags) && slices.Equal(s.Resolved, o.Resolved)

@@ -20,8 +20,18 @@ const (
 	rankExcluded // never in answers
 )
 
-// counts has the number of instances of each rank.
-type counts [rankExcluded]int32
+// counts has the number of instances of each rank, and of the busy ones.
+type counts struct {
+	of   [rankExcluded]int32
+	busy int32
+}
+
+func (c *counts) add(i instance, n int32) {
+	c.of[i.rank] += n
+	if i.busy {
+		c.busy += n
+	}
+}
 
 // ranks has the counts of each priority.
 type ranks struct {
@@ -45,13 +55,13 @@ func (r *ranks) add(p *entry, n int32) {
 		case i.rank == rankExcluded:
 			// It never gets traffic, so it is not counted.
 		case i.priority == 0:
-			r.first[i.rank] += n
+			r.first.add(i, n)
 		default:
 			if r.backups == nil {
 				r.backups = map[uint16]counts{}
 			}
 			c := r.backups[i.priority]
-			c[i.rank] += n
+			c.add(i, n)
 			r.backups[i.priority] = c
 			if c == (counts{}) {
 				delete(r.backups, i.priority)
@@ -62,25 +72,26 @@ func (r *ranks) add(p *entry, n int32) {
 
 // selection returns which instances get traffic: the steady ones of the best (lowest) priority that
 // has a steady or flapping instance. Flapping instances are included where they outnumber the steady
-// ones of their priority, and late ones where they outnumber both kinds. If no priority has either kind,
-// the critical instances with KeepCritical are selected, again of their best priority.
+// ones of their priority, and late ones where they outnumber both kinds, of which one is busy. If no
+// priority has either kind, the critical instances with KeepCritical are selected, again of their best
+// priority.
 func (r *ranks) selection() selection {
 	// Build both possible results. Each begins with the worst priority, which visit lowers.
 	usable := upTo(rankSteady)
 	kept := upTo(rankKept)
 	anyUsable := false
 	visit := func(priority uint16, c counts) {
-		if n := c[rankSteady] + c[rankFlapping]; n > 0 {
+		if n := c.of[rankSteady] + c.of[rankFlapping]; n > 0 {
 			anyUsable = true
 			usable.priority = min(usable.priority, priority)
-			if c[rankLate] > n {
+			if c.of[rankLate] > n && c.busy > 0 {
 				usable.overloaded = append(usable.overloaded, priority)
 			}
 		}
-		if c[rankFlapping] > c[rankSteady] {
+		if c.of[rankFlapping] > c.of[rankSteady] {
 			usable.undamped = append(usable.undamped, priority)
 		}
-		if c[rankLate]+c[rankKept] > 0 {
+		if c.of[rankLate]+c.of[rankKept] > 0 {
 			kept.priority = min(kept.priority, priority)
 		}
 	}

@@ -53,7 +53,7 @@ func TestRanks(t *testing.T) {
 func TestRanksWithPriorities(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
-		instances      string // of the members a, b, ...: steady, flapping, late or kept, and the priority
+		instances      string // of the members a, b, ...: steady, busy, flapping, late or kept, and the priority
 		addresses, srv string
 	}{
 		{"s2 s1 s3", "b", "bac"},
@@ -66,18 +66,21 @@ func TestRanksWithPriorities(t *testing.T) {
 		{"k0 s1", "b", "b"},
 		{"k0 k1", "a", "ab"},
 		{"k2 k1", "b", "ba"},
-		{"l0 s0", "b", "b"},
-		{"l0 l0 s0 k0", "abc", "abc"},
-		{"l0 l0 s0 f0", "c", "c"},
-		{"l0 l0 s1", "c", "c"},
-		{"s0 l1 l1 s1", "a", "abcd"},
+		{"l0 b0", "b", "b"},
+		{"l0 l0 s0", "c", "c"},
+		{"l0 l0 s0 b1", "c", "cd"},
+		{"l0 l0 l0 s0 b0", "abcde", "abcde"},
+		{"l0 l0 b0 k0", "abc", "abc"},
+		{"l0 l0 b0 f0", "c", "c"},
+		{"l0 l0 b1", "c", "c"},
+		{"s0 l1 l1 b1", "a", "abcd"},
 		{"l0 k0", "ab", "ab"},
 	} {
 		var members []*zone.Member
 		for n, word := range strings.Fields(tt.instances) {
 			members = append(members, live(string(rune('a'+n)), fmt.Sprint("10.0.0.", n), zone.Service{
 				Name: "web", Port: 80, Priority: uint16(word[1] - '0'),
-				Flapping: word[0] == 'f', Late: word[0] == 'l',
+				Flapping: word[0] == 'f', Late: word[0] == 'l', Busy: word[0] == 'b',
 				Critical: word[0] == 'k' || word[0] == 'l', KeepCritical: true,
 			}))
 		}

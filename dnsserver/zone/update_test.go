@@ -89,7 +89,7 @@ func TestUpdateEqualsRebuild(t *testing.T) {
 		for range rng.IntN(3) {
 			s := zone.Service{Name: pick("web", "Web", "api"), Port: uint16(rng.IntN(3)), Weight: uint16(rng.IntN(3)),
 				Drain: rng.IntN(4) == 0, Critical: rng.IntN(4) == 0, KeepCritical: rng.IntN(2) == 0, Flapping: rng.IntN(4) == 0,
-				Late: rng.IntN(2) == 0,
+				Late: rng.IntN(2) == 0, Busy: rng.IntN(2) == 0,
 				Tags: []string{pick("v1", "V1", "tcp"), pick("dc", "v2", "1.dc", "1.2.v")}}
 			if rng.IntN(2) == 0 {
 				s.Address = pick("10.0.0.1", "10.9.9.1", "fd00::9", "db.example.com", "DB.example.com.", "not a name")
@@ -140,7 +140,7 @@ func TestUpdateEqualsRebuild(t *testing.T) {
 		m.Services = slices.Clone(m.Services)
 		for range len(m.Services) {
 			s := &m.Services[rng.IntN(len(m.Services))]
-			flag := []*bool{&s.Critical, &s.Drain, &s.Flapping, &s.KeepCritical, &s.Late}[rng.IntN(5)]
+			flag := []*bool{&s.Critical, &s.Drain, &s.Flapping, &s.KeepCritical, &s.Late, &s.Busy}[rng.IntN(6)]
 			*flag, s.Priority, s.Port = !*flag, uint16(rng.IntN(2)), s.Port+uint16(rng.IntN(5)/4)
 		}
 		return &m

@@ -22,6 +22,7 @@ var (
 	keepCritical = service.Instance{Status: service.Critical, KeepCritical: true}
 	hanging      = service.Instance{Status: service.Critical, KeepCritical: true, TimedOut: true}
 	late         = service.Instance{Status: service.Critical, KeepCritical: true, TimedOut: true, Late: true}
+	busy         = service.Instance{Busy: true}
 	replaced     = service.Instance{Status: service.Critical, TimedOut: true}
 	flapping     = service.Instance{Flapping: true}
 
@@ -102,12 +103,17 @@ func checks() []Situation {
 		build("most answer late",
 			row{node: 1, instance: late, state: service.StateCritical, traffic: active},
 			row{node: 2, instance: late, state: service.StateCritical, traffic: active},
-			row{node: 3, state: service.StateServing, traffic: active},
+			row{node: 3, instance: busy, state: service.StateServing, traffic: active},
 			row{node: 4, instance: hanging, state: service.StateCritical, traffic: none},
+		),
+		build("most answer late beside an idle instance",
+			row{node: 1, instance: late, state: service.StateCritical, traffic: none},
+			row{node: 2, instance: late, state: service.StateCritical, traffic: none},
+			row{node: 3, state: service.StateServing, traffic: active},
 		),
 		build("half answer late",
 			row{node: 1, instance: late, state: service.StateCritical, traffic: none},
-			row{node: 2, state: service.StateServing, traffic: active},
+			row{node: 2, instance: busy, state: service.StateServing, traffic: active},
 		),
 		build("all answer late while a backup passes",
 			row{node: 1, instance: late, state: service.StateCritical, traffic: none},

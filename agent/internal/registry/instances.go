@@ -133,11 +133,12 @@ type reported struct {
 	timedOut   bool
 	unanswered bool
 	latePass   time.Time // each late answer can renew the time in which the instance is kept
+	busy       bool
 	portClosed bool
 }
 
 func reportedOf(r *check.Result) reported {
-	return reported{r.Status, r.Output, r.Since, r.TimedOut(), r.Unanswered, r.LatePass(), r.PortClosed}
+	return reported{r.Status, r.Output, r.Since, r.TimedOut(), r.Unanswered, r.LatePass(), r.Busy, r.PortClosed}
 }
 
 // Changed publishes a new result of a check, unless a refresh has already included it. Right after a
@@ -307,6 +308,7 @@ func (r *Registry) instance(s definition.Service, checks []Check) service.Instan
 	}
 	i.Unanswered = i.Status == service.Critical && !i.TimedOut && unanswered(checks) && !r.leases[s.ID].evict()
 	i.Late = i.KeepCritical && answersLate(checks) && !r.leases[s.ID].evict()
+	i.Busy = i.Status != service.Critical && slices.ContainsFunc(checks, func(c Check) bool { return c.Busy })
 
 	i.Updating = i.Status != service.Maintenance && r.updating(s, last, known)
 	i.ShuttingDown = i.Drain && r.leases[s.ID].forShutdown() && !r.drainedByOperator(s.ID)

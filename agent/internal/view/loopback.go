@@ -72,6 +72,7 @@ func (m *Member) disableHostOnly(self netip.Addr) {
 		i.TimedOut = false
 		i.Unanswered = false
 		i.Late = false
+		i.Busy = false
 		i.Output = fmt.Sprintf("%s is a loopback address, which only clients on its own host can use", i.Address)
 	}
 }

@@ -76,6 +76,7 @@ func convertInstance(n service.Node, i service.Instance) zone.Service {
 		Critical:     state == service.StateCritical,
 		KeepCritical: i.KeepCritical,
 		Late:         i.Late,
+		Busy:         i.Busy,
 		Flapping:     state == service.StateFlapping,
 		Drain:        !state.Usable() && state != service.StateCritical,
 	}

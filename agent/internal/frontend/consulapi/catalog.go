@@ -364,6 +364,7 @@ func sameDefinition(a, b service.Instance) bool {
 		i.TimedOut = false
 		i.Unanswered = false
 		i.Late = false
+		i.Busy = false
 		i.MaintenanceCode = ""
 	}
 	return a.Equal(b)

@@ -21,7 +21,23 @@ const (
 	lateTimeouts = 5
 	// Each open request has a connection. One that gets no place ends at its timeout.
 	maxOpen = overbooking * maxRequests
+
+	// A run shows a queue if it takes more than 1/busyPart of its timeout, and more than busyLeast.
+	// Any host has shorter delays now and then.
+	busyPart  = 4
+	busyLeast = time.Second
+	// busyKeep outlasts the relief that an instance gets when the late ones serve again.
+	busyKeep = 5 * time.Minute
 )
+
+// noteLoad updates Result.Busy after a run. The caller holds Runner.mu.
+func (c *check) noteLoad(now time.Time, run service.Status, took time.Duration) {
+	slow := run == TimedOut || run == Late || took > max(c.def.Timeout/busyPart, busyLeast)
+	if slow && c.def.Type == definition.TypeHTTP && !c.result.Passed.IsZero() { // a slow start is no queue
+		c.slowAt = now
+	}
+	c.result.Busy = now.Sub(c.slowAt) < busyKeep
+}
 
 // backlog has the requests of one check that wait for a late answer.
 type backlog struct {

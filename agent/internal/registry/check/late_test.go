@@ -245,3 +245,29 @@ func TestALateAnswerIsNoSecondFailure(t *testing.T) {
 		r.stays(t, "passing", time.Minute)
 	})
 }
+
+func TestWhenAnInstanceIsBusy(t *testing.T) {
+	const s = time.Second
+	for _, tt := range []struct {
+		timeout, delay, relief time.Duration
+		want                   bool
+	}{
+		{10 * s, 2 * s, 0, false},
+		{10 * s, 3 * s, 0, true},
+		{s, s / 2, 0, false},
+		{s, 3 * s, 0, true},
+		{10 * s, 15 * s, 280 * s, true},
+		{10 * s, 15 * s, 320 * s, false},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			r, server := newBusyRig(t, 1, definition.Check{Interval: 2 * s, Timeout: tt.timeout})
+			server.delay.Store(int64(tt.delay))
+			time.Sleep(time.Minute)
+			server.delay.Store(0)
+			time.Sleep(tt.relief)
+			if got := r.Result("0").Busy; got != tt.want {
+				t.Errorf("%+v: got %t", tt, got)
+			}
+		})
+	}
+}

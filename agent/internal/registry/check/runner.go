@@ -58,6 +58,8 @@ type Result struct {
 	Late bool
 	// Unanswered means that the last failure was a timeout of any kind, or the end of a ttl.
 	Unanswered bool
+	// Busy means that a recent run of an HTTP check has needed much of its timeout. See noteLoad.
+	Busy bool
 	// PortClosed means that the check is critical only because its script warns while the port of its
 	// service is closed. Output has only what the script has printed.
 	PortClosed bool
@@ -116,6 +118,7 @@ type check struct {
 	stale   bool // the present run started before Recheck
 	runs    int
 	pace    pace
+	slowAt  time.Time // of the last run that shows a queue
 	tracker tracker
 	result  Result
 	port    portTest // only the present run uses it, without the lock
@@ -408,6 +411,7 @@ func (r *Runner) start(c *check) {
 	if out.status != TimedOut {
 		c.dropBacklog() // answers to older requests would be outdated
 	}
+	c.noteLoad(time.Now(), out.status, took)
 	r.set(c, out.status, out.output)
 	c.timer.Reset(c.next(took))
 }
@@ -471,6 +475,7 @@ func (c *check) reportOutdated(now time.Time) bool {
 	neverReported := c.reported.Since.IsZero()
 	stateDiffers := c.result.Status != c.reported.Status ||
 		c.result.Redirected != c.reported.Redirected ||
+		c.result.Busy != c.reported.Busy ||
 		c.result.PortClosed != c.reported.PortClosed ||
 		c.result.Unanswered != c.reported.Unanswered ||
 		c.result.TimedOut() != c.reported.TimedOut() ||

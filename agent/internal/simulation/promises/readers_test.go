@@ -119,6 +119,7 @@ func choose(view client.View, name string) answer {
 	a := answer{reader: readerWatcher, service: name, failed: !view.Connected || !view.Confidence.Synced}
 	open, _ := candidates(view, name)
 	chosen := slices.DeleteFunc(slices.Clone(open), func(c candidate) bool { return passes(string(c.Status)) != yes })
+	busy := slices.ContainsFunc(chosen, func(c candidate) bool { return c.Busy && c.Priority == 0 })
 	steady, usable := map[uint16]int{}, map[uint16]int{} // by priority
 	for _, c := range chosen {
 		if usable[c.Priority]++; c.steady {
@@ -131,7 +132,7 @@ func choose(view client.View, name string) answer {
 	} else {
 		// Only polledSlot can answer late, and it is never a backup.
 		late := slices.DeleteFunc(open, func(c candidate) bool { return !c.Late })
-		if a.late = usable[0] > 0 && len(late) > usable[0]; a.late {
+		if a.late = busy && len(late) > usable[0]; a.late {
 			chosen = append(chosen, late...)
 		}
 	}
