@@ -23,7 +23,7 @@ func serviceRegisterCommand() *cli.Command {
 		Synopsis: "Register a service",
 		Help: `Register a service with this agent, from options or from a file in the format of configuration
 files. A file whose name ends in .hcl is read as HCL. Other files, and - for standard input, must be
-JSON. The registration survives a restart of the agent.
+JSON. With a data_dir, the registration survives a restart of the agent.
 
 If a registered service has the same ID, it is replaced. To change a service of a configuration
 file, edit that file.
