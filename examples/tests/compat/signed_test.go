@@ -24,6 +24,17 @@ func (h *installerHost) newKeys(b *build) {
 	h.client(b, "service", "keygen", "shop").ok(h.t)
 }
 
+// failsWithLog deploys the release "bad", and expects the decrypted log of its install.
+func (h *installerHost) failsWithLog(client *build, options []string) {
+	h.t.Helper()
+	if client == tree {
+		options = append(options, "-show-log")
+	}
+	if r := h.deploy(client, "bad", options...); r.code != 1 || !strings.Contains(r.stdout+r.stderr, "no such release") {
+		h.t.Errorf("want the error of the install from %v", r)
+	}
+}
+
 // TestStoredSignedReleases runs one build on the keys, the releases and the installer's files of the other.
 func TestStoredSignedReleases(t *testing.T) {
 	requireSandbox(t)
@@ -72,9 +83,7 @@ func trySigned(t *testing.T, writer, reader *build, folder, options string) {
 	has("one", "v1")
 
 	// A failed deploy returns to the stored files.
-	if r := h.deploy(reader, "bad", h.signed("three")...); r.code != 1 || !strings.Contains(r.stdout+r.stderr, "no such release") {
-		t.Errorf("want the error of the install from %v", r)
-	}
+	h.failsWithLog(reader, h.signed("three"))
 	has("one", "bad v1")
 
 	// Only the journal has the original of the host.
@@ -92,13 +101,7 @@ func TestMixedSignedDeploy(t *testing.T) {
 		must(t, os.Mkdir(h.dir+"/etc/shop", 0o755))
 		h.cli("service", "init", "shop", "-port=19004", "-dir=/etc/shop", "-run=/var/lib/shop/install", "-key-file=shop.host-key").ok(t)
 		h.deploy(client, "v1", h.signed("one")...).ok(t)
-		options := h.signed("two")
-		if client == tree {
-			options = append(options, "-show-log")
-		}
-		if r := h.deploy(client, "bad", options...); r.code != 1 || !strings.Contains(r.stdout+r.stderr, "no such release") {
-			t.Errorf("want the error of the install from %v", r)
-		}
+		h.failsWithLog(client, h.signed("two"))
 		same(t, "the password", "one", read(t, h.dir, "etc/shop/password"))
 	})
 }
