@@ -11,7 +11,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/lbsync/internal/lbtest"
 	"github.com/gossip/gossip/lbsync/internal/reconcile"
 )
@@ -101,10 +100,6 @@ func TestDrainWaitsForAClientThatHasNoServerYet(t *testing.T) {
 	send("upload", http.StatusOK)
 	client.Close()
 	answered(t, loop, drainOf("a"))
-}
-
-func drainOf(node string) api.BalancerQuestion {
-	return api.BalancerQuestion{ID: 1, Node: node, Service: "web", Instances: []string{"web"}}
 }
 
 // waitsForOldWorkers asks for long enough that the connections of the old workers are read.

@@ -159,3 +159,7 @@ func TestRejectedServerLosesItsSessions(t *testing.T) {
 		t.Errorf("the session to the other server: %v", err)
 	}
 }
+
+func drainOf(node string) api.BalancerQuestion {
+	return api.BalancerQuestion{ID: 1, Node: node, Service: "web", Instances: []string{"web"}}
+}
