@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/hashicorp/terraform-plugin-go/tftypes"
 
@@ -117,8 +118,12 @@ func TestHandlerRestartsItsAgent(t *testing.T) {
 				seededBy(agents[2].GossipAddr())(cfg)
 			})
 
+			restarted := time.Now()
 			if errs := <-result; errs != "" || c.warnings.Len() == 0 {
 				t.Errorf("got the errors %q, and the warnings %q", errs, &c.warnings)
+			}
+			if took := time.Since(restarted); took > time.Minute {
+				t.Errorf("the apply ended %v after the restart", took)
 			}
 			c.plans(noChange, deployWith(""))
 			awaitContents(t, dir+"/log", "run\n")
