@@ -21,9 +21,10 @@ func (b *Backend) answerReceipt(_ string, body []byte, room int) ([]byte, error)
 	if err != nil {
 		return nil, err
 	}
+	skipped := b.cfg.Cluster.SkipsEvents(id.LTime) // first, because the event can arrive in between
 	r := b.cfg.Receipts.Find(id)
 	if r.Status == api.ReceiptMissing {
-		return receipt.EncodeMissing(time.Since(b.started))
+		return receipt.EncodeMissing(receipt.Absence{Uptime: time.Since(b.started), Skipped: skipped})
 	}
 	// If the request left too little room, the other agent asks again with more.
 	return receipt.Encode(r, max(room, peer.MaxPacket-len(b.cfg.Self)-64))
@@ -151,19 +152,20 @@ func (b *Backend) askReceipt(ctx context.Context, id receipt.ID, sent time.Time,
 	}
 
 	// Receipts do not survive a restart, so a missing one can mean that the member has restarted.
+	absence := receipt.DecodeAbsence(reply.Body)
 	if r.Status == api.ReceiptMissing {
 		hadEvent := out.Status == api.ReceiptWaiting || len(out.Handlers) > 0
 		switch {
 		case hadEvent:
 			out.Status = api.ReceiptDied
 			return true
-		case receipt.RestartedWithin(reply.Body, age):
+		case absence.RestartedWithin(age):
 			out.Status = api.ReceiptDied
-			return false // if the event had not arrived before the restart, it still can
+			return absence.Skipped // if the event had not arrived before the restart, it still can
 		}
 	}
 
 	r.Node = out.Node
 	*out = r
-	return receipt.Final(r)
+	return receipt.Final(r) || absence.Skipped
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/cluster/tags"
 	"github.com/gossip/gossip/agent/internal/event"
 	"github.com/gossip/gossip/agent/internal/view"
+	"github.com/gossip/gossip/agent/internal/wire/lamport"
 )
 
 // View returns the store of the newest snapshot of the members.
@@ -32,6 +33,13 @@ func (c *Cluster) announceTags(tags map[string]string, meta []byte) error {
 // limited (user_event_size_limit).
 func (c *Cluster) UserEvent(ctx context.Context, name string, payload []byte, coalesce bool) (*event.User, error) {
 	return c.core.UserEvent(ctx, state.UserEvent{Name: name, Payload: payload, Coalesce: coalesce})
+}
+
+// SkipsEvents reports whether user events of a Lamport time are too old to be delivered in this run.
+func (c *Cluster) SkipsEvents(t lamport.Time) bool {
+	var oldest lamport.Time
+	c.core.Inspect(func(s *state.State) { oldest, _ = s.EventTimes() })
+	return t < oldest
 }
 
 // Query sends a query and returns the answers of the members. The last record has type done. The
