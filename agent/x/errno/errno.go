@@ -18,7 +18,9 @@ const (
 	AddrNotAvailable = syscall.EADDRNOTAVAIL
 	ConnRefused      = syscall.ECONNREFUSED
 	ConnReset        = syscall.ECONNRESET
+	HostUnreachable  = syscall.EHOSTUNREACH
 	MsgSize          = syscall.EMSGSIZE
+	NetUnreachable   = syscall.ENETUNREACH
 )
 
 // IsAddrTaken reports whether a bind has failed because another program has the address.

@@ -15,7 +15,9 @@ const (
 	AddrNotAvailable = windows.WSAEADDRNOTAVAIL
 	ConnRefused      = windows.WSAECONNREFUSED
 	ConnReset        = windows.WSAECONNRESET
+	HostUnreachable  = windows.WSAEHOSTUNREACH
 	MsgSize          = windows.WSAEMSGSIZE
+	NetUnreachable   = windows.WSAENETUNREACH
 )
 
 // IsAddrTaken reports whether a bind has failed because another program has the address. If that

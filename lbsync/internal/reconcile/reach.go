@@ -1,8 +1,8 @@
 package reconcile
 
 import (
+	"context"
 	"maps"
-	"net"
 	"slices"
 	"time"
 
@@ -15,8 +15,7 @@ import (
 // a server must accept connections after an update only if it did before.
 
 const (
-	dialTimeout = 2 * time.Second // as in the sites of nginx, so that a slow link is no outage
-	dialPause   = 100 * time.Millisecond
+	dialPause = 100 * time.Millisecond
 	// acceptedLife is how long a connection before an update counts. It covers a rollback and a repeated job.
 	acceptedLife = time.Hour
 )
@@ -89,12 +88,11 @@ func (l *Loop) dial(open *question, key [2]string, addr string) *dial {
 	d := open.dials[key]
 	d.running = true
 	go func() {
-		conn, err := net.DialTimeout("tcp", addr, dialTimeout)
+		err := probePort(context.Background(), addr)
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		*d = dial{ended: time.Now(), err: err}
 		if err == nil {
-			_ = conn.Close()
 			l.accepted[key] = d.ended
 		}
 	}()

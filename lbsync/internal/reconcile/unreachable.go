@@ -34,13 +34,10 @@ type heldDials struct {
 // after returns the state after one more attempt. A server that was down stays so, because a later
 // answer can come from another host.
 func (h heldDials) after(at time.Time, err error) heldDials {
-	isCause := func(shortage error) bool { return errors.Is(err, shortage) }
 	switch {
 	case err == nil, errors.Is(err, errno.ConnRefused):
 		h.failures = 0
-	case slices.ContainsFunc(errno.Shortages, isCause):
-		// This process lacks resources, which says nothing about the server.
-	default:
+	case unanswered(err):
 		h.failures++
 	}
 
@@ -83,7 +80,7 @@ func (l *Loop) dialHeld(ctx context.Context) {
 		}
 
 		keys, servers := l.uncheckedServers(services)
-		errs := dialEach(ctx, servers)
+		errs := probeEach(ctx, servers)
 		if ctx.Err() != nil {
 			return
 		}

@@ -37,7 +37,7 @@ func TestServerDoesNotSeeProbes(t *testing.T) {
 
 	const probes = 20
 	for range probes {
-		if err := probePort(listener.Addr().(*net.TCPAddr).AddrPort()); err != nil {
+		if err := probePort(t.Context(), listener.Addr().String()); err != nil {
 			t.Fatal(err)
 		}
 	}
