@@ -249,6 +249,8 @@ func (c *cluster) replace() {
 
 // stores starts a host with the store of another cluster, and ends the conflict in both ways.
 func (c *cluster) stores() {
+	c.run(web2, "gossip join -force 10.0.0.11") // changes nothing within one cluster
+
 	const rpc = " -rpc-addr 127.0.0.1:17373"
 	c.run(web1, "gossip agent -node x -cluster other -data-dir other -bind 127.0.0.1:17946"+rpc+` >/dev/null 2>&1 & agent=$!
 		for _ in $(seq 300); do gossip kv put`+rpc+` foreign 1 && break; sleep 0.1; done; kill $agent; wait $agent`)

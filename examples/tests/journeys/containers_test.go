@@ -146,6 +146,7 @@ func (c *cluster) killContainer(host, name string) {
 
 // restartExample restarts and kills each container of the Compose example, and then restarts Docker.
 func (c *cluster) restartExample() {
+	c.await(edge, "(. ~/example.env; cd examples/containers; docker compose ps)", "containers-edge-1")
 	c.await(edge, "docker exec containers-edge-1 gossip kv put color blue", "")
 	recovers := func(cause string) {
 		c.Log("after", cause)

@@ -57,7 +57,7 @@ var (
 	codeBlock   = regexp.MustCompile("(?ms)^(?: *<!-- (?:Executed by (\\w+)\\.|(Not executed by tests): \\w[^\n]*) -->\n)?( *)```(\\w*)\n(.*?)^ *```")
 	command     = regexp.MustCompile(`^(sudo|gossip|gossip-lbsync|systemctl|journalctl|curl|docker|man)\s`)
 	codeSpan    = regexp.MustCompile("`([^`]+)`")
-	placeholder = regexp.MustCompile(`\b(NAME|NODE|KEY|ID|FILE|INVITATION|RELEASE$)\b|(gossip1-|SERVICE)\\\.\\\.\\\.`) // in a quoted pattern
+	placeholder = regexp.MustCompile(`\b(NAME|NODE|KEY|ID|FILE|ADDRESS|INVITATION|RELEASE$)\b|(gossip1-|SERVICE)\\\.\\\.\\\.`) // in a quoted pattern
 )
 
 // parsePage returns the commands of a page, except those that are marked as not executed. In the

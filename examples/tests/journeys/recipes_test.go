@@ -227,6 +227,14 @@ func (c *cluster) twemproxy() {
 		c.await(host, `exec 3<>/dev/tcp/127.0.0.1/11211; printf 'stats\r\nquit\r\n' >&3; grep 'curr_items [1-9]' <&3`, "")
 	}
 	c.run(edge, "sudo systemctl stop gossip-lbsync; sudo gossip-lbsync once -config /etc/gossip/lbsync.hcl; sudo systemctl stop nutcracker")
+
+	// The upgrade notes make an older file as private as that of the recipe.
+	const file = "/etc/nutcracker/nutcracker.yml"
+	c.await(edge, "! cat "+file, "Permission denied")
+	c.run(edge, "sudo chgrp root "+file+"; sudo chmod 644 "+file)
+	c.run(edge, "sudo chgrp nutcracker "+file+"; sudo chmod 640 "+file)
+	c.await(edge, "sudo -u nutcracker cat "+file, "22121")
+
 	for _, host := range []string{web1, web2} {
 		c.run(host, "sudo gossip service init memcached -remove")
 	}
