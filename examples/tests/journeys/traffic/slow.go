@@ -22,12 +22,13 @@ var upgrade = http.Header{
 // frameHeader is the number of bytes before a short message of a server.
 const frameHeader = 2
 
-// awaitMessage reads short frames of a WebSocket, until one is no ping.
+// awaitMessage reads empty frames of a WebSocket's client, until one is no ping. Two frames can arrive
+// in one packet.
 func awaitMessage(conn io.Reader) error {
-	const ping = 0x89
-	frame := make([]byte, 128)
+	const ping, maskSize = 0x89, 4
+	frame := make([]byte, frameHeader+maskSize)
 	for {
-		if _, err := conn.Read(frame); err != nil || frame[0] != ping {
+		if _, err := io.ReadFull(conn, frame); err != nil || frame[0] != ping {
 			return err
 		}
 	}
