@@ -163,6 +163,7 @@ func (c *cluster) namesOutlastServices() {
 	before := c.run(web2, docker)
 	c.run(web2, "sudo systemctl unmask gossip-names; sudo apt install -y --reinstall ./gossip_"+packageVersions(c.T, threeHosts)[0]+"_amd64.deb")
 	c.await(web2, docker, before)
+	c.await(web2, "curl -f http://127.0.0.1:8500/readyz", "")
 	c.run(web2, "gossip dns check 2>&1 | { ! grep warning; }")
 	// The defined service hides the first tag. The second names the agent itself.
 	c.run(web2, "sudo gossip tags set role=web svc:gossip=8500")
