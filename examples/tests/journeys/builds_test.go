@@ -113,6 +113,9 @@ func (b builds) refusals() {
 		if out := b.deploy(1, "v4", tt.cause, "or use -force"); strings.Contains(out, "hunter") || strings.Contains(out, "applying") {
 			b.Error("the refusal has a part of the password, or comes after the drain")
 		}
+		if tt.file == "web.env" && !strings.Contains(b.on(web1, "sudo docker compose config --quiet"), "hunter") {
+			b.Error("Compose does not name the variable that the refusal omits")
+		}
 		b.on(web1, "sudo mv "+tt.file+".good "+tt.file)
 	}
 }
