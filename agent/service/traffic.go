@@ -38,8 +38,8 @@ type Decision struct {
 //   - Flapping instances get no traffic if at least half of the usable instances of their priority
 //     are steady.
 //   - If no instance is usable, critical ones with KeepCritical take their place.
-//   - Late instances serve beside the usable ones of their priority if they outnumber them, and one
-//     of those is busy.
+//   - Late instances serve beside the usable ones of their priority if they are at least as many, and
+//     one of those is busy.
 //
 // The tests read their cases from agenttest/situation/table.go. Other files decide the inputs:
 //
@@ -112,7 +112,7 @@ func decide(pool []*Decision) {
 				d.Reason += ", but no other instance can serve and keep_critical applies"
 			}
 		case d.late() && overloaded[d.Instance.Priority]:
-			d.Reason += ", but it only answers late, as most instances do"
+			d.Reason += ", but it only answers late, and the others are busy"
 		case !d.State.Usable():
 			continue
 		}
@@ -133,8 +133,8 @@ func (d *Decision) late() bool {
 	return d.State == StateCritical && d.Instance.KeepCritical && d.Instance.Late
 }
 
-// overloadedPriorities returns the priorities that have usable instances, but more late ones. These
-// few would otherwise get all requests, and be overloaded in turn. A priority without a usable
+// overloadedPriorities returns the priorities that have usable instances, and as many late ones. The
+// former would otherwise get all requests, and be overloaded in turn. A priority without a usable
 // instance is left out, so that a healthy backup takes over. So is one whose usable instances are all
 // quick: as long as they bear the requests, the late ones are slow for another reason.
 func overloadedPriorities(pool []*Decision) map[uint16]bool {
@@ -156,7 +156,7 @@ func overloadedPriorities(pool []*Decision) map[uint16]bool {
 
 	overloaded := map[uint16]bool{}
 	for priority, n := range usable {
-		overloaded[priority] = late[priority] > n && busy[priority]
+		overloaded[priority] = late[priority] >= n && busy[priority]
 	}
 	return overloaded
 }

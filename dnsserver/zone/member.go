@@ -40,7 +40,7 @@ type Service struct {
 	Drain    bool     // excluded from answers
 	// KeepCritical puts a critical instance into the answers that would otherwise be empty.
 	KeepCritical bool
-	// Late instances with KeepCritical also join the usable ones of their priority if they outnumber them,
+	// Late instances with KeepCritical also join the usable ones of their priority if they are at least as many,
 	// and one of those is Busy.
 	Late, Busy bool
 	// Flapping instances are excluded from answers if at least half of the usable instances of their

@@ -72,9 +72,9 @@ func (r *ranks) add(p *entry, n int32) {
 
 // selection returns which instances get traffic: the steady ones of the best (lowest) priority that
 // has a steady or flapping instance. Flapping instances are included where they outnumber the steady
-// ones of their priority, and late ones where they outnumber both kinds, of which one is busy. If no
-// priority has either kind, the critical instances with KeepCritical are selected, again of their best
-// priority.
+// ones of their priority, and late ones where they are as many as both kinds, of which one is busy. If
+// no priority has either kind, the critical instances with KeepCritical are selected, again of their
+// best priority.
 func (r *ranks) selection() selection {
 	// Build both possible results. Each begins with the worst priority, which visit lowers.
 	usable := upTo(rankSteady)
@@ -84,7 +84,7 @@ func (r *ranks) selection() selection {
 		if n := c.of[rankSteady] + c.of[rankFlapping]; n > 0 {
 			anyUsable = true
 			usable.priority = min(usable.priority, priority)
-			if c.of[rankLate] > n && c.busy > 0 {
+			if c.of[rankLate] >= n && c.busy > 0 {
 				usable.overloaded = append(usable.overloaded, priority)
 			}
 		}

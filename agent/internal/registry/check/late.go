@@ -30,12 +30,15 @@ const (
 	busyKeep = 5 * time.Minute
 )
 
-// noteLoad updates Result.Busy after a run. The caller holds Runner.mu.
+// noteLoad updates Result.Busy and check.growing after a run. The caller holds Runner.mu.
 func (c *check) noteLoad(now time.Time, run service.Status, took time.Duration) {
 	slow := run == TimedOut || run == Late || took > max(c.def.Timeout/busyPart, busyLeast)
-	if slow && c.def.Type == definition.TypeHTTP && !c.result.Passed.IsZero() { // a slow start is no queue
+	queued := slow && c.def.Type == definition.TypeHTTP && !c.result.Passed.IsZero() // a slow start is no queue
+	if queued {
 		c.slowAt = now
 	}
+	c.growing = queued && c.slowPass
+	c.slowPass = queued && run == service.Passing
 	c.result.Busy = now.Sub(c.slowAt) < busyKeep
 }
 
@@ -43,7 +46,7 @@ func (c *check) noteLoad(now time.Time, run service.Status, took time.Duration) 
 type backlog struct {
 	life   context.Context
 	cancel context.CancelFunc // ends all requests
-	// silence ends Result.Late. It is nil before the first late answer. Runner.mu guards it.
+	// silence ends Result.Late. It is nil without a recent late answer. Runner.mu guards it.
 	silence *time.Timer
 }
 
@@ -74,7 +77,7 @@ func (c *check) dropBacklog() {
 	c.backlog = nil
 }
 
-// answeredLate reports whether the present backlog got a late answer. The caller holds Runner.mu.
+// answeredLate reports whether the present backlog got a late answer lately. The caller holds Runner.mu.
 func (c *check) answeredLate() bool { return c.backlog != nil && c.backlog.silence != nil }
 
 // probePatiently runs a check once, and returns at its timeout at the latest. The request then stays in b.
@@ -134,6 +137,7 @@ func (r *Runner) noteLateAnswer(c *check, b *backlog, sent time.Time) {
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		if c.backlog == b && b.silence == silence {
+			b.silence = nil
 			c.result.Late = false
 			r.reportLateness(c)
 		}

@@ -129,12 +129,15 @@ func TestWhenAHangShows(t *testing.T) {
 		interval, delay time.Duration
 		failures        int
 		least, most     time.Duration
+		first           string // one timeout after a slow answer looks like a queue that grows
 	}{
-		{2 * s, 0, 0, 10 * s, 12 * s},
-		{2 * s, 9 * s, 0, 0, 12 * s},
-		{30 * s, 9 * s, 0, 0, 31 * s},
-		{2 * s, 0, 3, 34 * s, 36 * s},
-		{30 * s, 0, 3, 70 * s, 100 * s},
+		{2 * s, 0, 0, 10 * s, 12 * s, "silent"},
+		{2 * s, 2 * s, 0, 0, 12 * s, "silent"},
+		{2 * s, 9 * s, 0, 0, 12 * s, "late"},
+		{30 * s, 9 * s, 0, 0, 31 * s, "late"},
+		{2 * s, 0, 3, 34 * s, 36 * s, "silent"},
+		{2 * s, 9 * s, 3, 24 * s, 36 * s, "silent"},
+		{30 * s, 0, 3, 70 * s, 100 * s, "silent"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			t.Logf("%+v", tt)
@@ -143,9 +146,30 @@ func TestWhenAHangShows(t *testing.T) {
 			r.stays(t, "passing", time.Minute)
 			server.hangs.Store(true)
 			r.stays(t, "passing", tt.least)
-			r.becomes(t, "silent", tt.most-tt.least)
+			r.becomes(t, tt.first, tt.most-tt.least)
+			r.becomes(t, "silent", tt.interval+10*s)
+			r.stays(t, "silent", time.Minute)
 		})
 	}
+}
+
+// While it was silent, the last instance whose check had not timed out would get all requests.
+func TestAGrowingQueueIsNeverSilent(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, server := newBusyRig(t, 1, definition.Check{Interval: 2 * time.Second})
+		for range 2 {
+			for delay := time.Duration(0); delay < 20*time.Second; delay += time.Second / 2 {
+				server.delay.Store(int64(delay))
+				time.Sleep(time.Second)
+				if r.state() == "silent" {
+					t.Fatalf("silent with a queue of %v", delay)
+				}
+			}
+			r.stays(t, "late", time.Minute)
+			server.delay.Store(0)
+			r.becomes(t, "passing", time.Minute)
+		}
+	})
 }
 
 func TestWhichAnswersAreNotLate(t *testing.T) {

@@ -119,9 +119,12 @@ type check struct {
 	runs    int
 	pace    pace
 	slowAt  time.Time // of the last run that shows a queue
-	tracker tracker
-	result  Result
-	port    portTest // only the present run uses it, without the lock
+	// slowPass means that the last run has passed, but shows a queue. growing means that the run before
+	// it did so, and that the last one shows a queue, too.
+	slowPass, growing bool
+	tracker           tracker
+	result            Result
+	port              portTest // only the present run uses it, without the lock
 
 	backlog *backlog // nil unless a run of an HTTP check is under way, or the last one has timed out
 

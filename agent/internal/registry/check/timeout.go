@@ -48,7 +48,9 @@ func (c *check) notePass(now time.Time, run service.Status) {
 		c.result.Passed = time.Time{}
 		c.result.Late = false
 	case run == TimedOut:
-		c.result.Late = c.result.Late && c.answeredLate()
+		// The answers of a growing queue arrive seconds after its first timeout. Meanwhile, the instances
+		// whose checks happen to run later would get all requests.
+		c.result.Late = c.growing || (c.result.Late && c.answeredLate())
 	case run == Late:
 		c.renewPass(began)
 	case c.tracker.status != service.Critical:

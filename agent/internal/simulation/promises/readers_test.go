@@ -132,7 +132,7 @@ func choose(view client.View, name string) answer {
 	} else {
 		// Only polledSlot can answer late, and it is never a backup.
 		late := slices.DeleteFunc(open, func(c candidate) bool { return !c.Late })
-		if a.late = busy && len(late) > usable[0]; a.late {
+		if a.late = busy && len(late) > 0 && len(late) >= usable[0]; a.late {
 			chosen = append(chosen, late...)
 		}
 	}
