@@ -135,7 +135,6 @@ func (b *Backend) askReceipt(ctx context.Context, id receipt.ID, sent time.Time,
 		return true
 	}
 
-	age := time.Since(sent)
 	reply, err := b.cfg.Cluster.Call(ctx, out.Node, peer.KindReceipt, id.Encode(), peer.Options{Tries: 1, Wait: answerWait})
 	switch {
 	case peer.Unsupported(err):
@@ -159,7 +158,7 @@ func (b *Backend) askReceipt(ctx context.Context, id receipt.ID, sent time.Time,
 		case hadEvent:
 			out.Status = api.ReceiptDied
 			return true
-		case absence.RestartedWithin(age):
+		case absence.RestartedWithin(time.Since(sent)):
 			out.Status = api.ReceiptDied
 			return absence.Skipped // if the event had not arrived before the restart, it still can
 		}
