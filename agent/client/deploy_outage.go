@@ -57,7 +57,7 @@ func (d *deploy) outageError(r api.Rollout, failedShare float64) error {
 	if k == kind.Deploy && r.StableVersion != 0 {
 		remedies += "; if the release is the cause, run " + d.command("deploy", d.Service, "-undo")
 	}
-	if k.AsksHealth() {
+	if k.AsksHealth(d.Service) {
 		remedies += "; behind a maintenance page, deploy with -max-errors 100%"
 	}
 	return fmt.Errorf("%s is the release of %s, but requests still fail: %.1f%% of the last ones got 5xx or no answer%s",

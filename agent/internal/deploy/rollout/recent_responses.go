@@ -25,7 +25,7 @@ const (
 // nil if the request has no use for them. It can take decide.FirstCountTime and FreshCountTime. It
 // returns outage.ErrNew if the client should repeat the request.
 func (m *Manager) recentResponses(ctx context.Context, req Request) (map[string]decide.Responses, error) {
-	asksHealth := req.kind().AsksHealth()
+	asksHealth := req.kind().AsksHealth(req.Options.Service)
 	limitsErrors := decide.HasDefaultLimit(req.kind(), req.Options) || req.Options.MaxErrors != ""
 	if !limitsErrors || req.DryRun && !asksHealth {
 		return nil, nil

@@ -9,11 +9,11 @@ import (
 	"github.com/gossip/gossip/agent/internal/deploy/rollout/outage"
 )
 
-// This file asks one question at the start of a deploy or restart: is the service as a whole
+// This file asks one question at the start of a rollout: is the service as a whole
 // healthy? The answer says what the requests of updated members are measured against, and whether
 // a member can count as repaired. shared.go applies it to the requests.
 
-// Start is the state of a service before a deploy or restart. It is zero for other rollouts, and
+// Start is the state of a service before a rollout. It is zero unless its kind AsksHealth, and
 // in plans that versions up to 0.7.0 have stored. These compare updated members only with the
 // unchanged ones.
 type Start struct {
@@ -48,7 +48,7 @@ func (r Responses) degraded() bool { return r.Errors >= minErrors && r.share() >
 func NewPlan(k kind.Kind, o api.RolloutOptions, selected []Selected, recent map[string]Responses) (*Plan, error) {
 	var state Start
 	var ofWorking Responses
-	if k.AsksHealth() {
+	if k.AsksHealth(o.Service) {
 		state, ofWorking = assess(selected, recent)
 	}
 

@@ -63,7 +63,8 @@ func TestHealthAtTheStart(t *testing.T) {
 		{kind.Restart, "x..", api.DeployHealthy, "bac"},
 		{kind.Undo, "x..", "", "abc"},
 		{kind.Repair, "x..", "", "abc"},
-		{kind.Plain, "x..", "", "abc"},
+		{kind.Plain, "x..", api.DeployHealthy, "bac"},
+		{kind.PlainUndo, "x..", "", "abc"},
 	} {
 		plan := planFor(t, c.kind, c.hosts)
 		order := ""

@@ -150,6 +150,8 @@ func (r Rollout) Status(members []Member, lost string) api.Rollout {
 	hadValue := plan.Created != 0
 	if hadValue {
 		s.StableVersion = plan.Base
+	}
+	if hadValue && plan.Kind().Deploys() {
 		s.Health = plan.Start.Health // before the first release, it is normal that nothing works
 	}
 

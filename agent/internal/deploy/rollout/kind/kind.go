@@ -40,8 +40,11 @@ func OfRollout(r api.Rollout) Kind { return Of(r.Options, r.Undoes) }
 // Deploys reports whether the rules of 'gossip deploy' apply.
 func (k Kind) Deploys() bool { return k != Plain && k != PlainUndo }
 
-// AsksHealth reports whether the rules depend on the health of the service at the start.
-func (k Kind) AsksHealth() bool { return k == Deploy || k == Restart }
+// AsksHealth reports whether the rules depend on the health of the service at the start. A plain
+// rollout may have no service.
+func (k Kind) AsksHealth(service string) bool {
+	return k == Deploy || k == Restart || k == Plain && service != ""
+}
 
 // Undoes reports whether the rollout brings the previous value back.
 func (k Kind) Undoes() bool { return k == Undo || k == PlainUndo }

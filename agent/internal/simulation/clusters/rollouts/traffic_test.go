@@ -118,3 +118,33 @@ func TestRolloutHasTheErrorLimitOfADeploy(t *testing.T) {
 		f.settles("bad", 1)
 	})
 }
+
+// Without an unchanged host to compare with, the errors must be worse than before the rollout, and last.
+func TestRolloutIsNotBlamedForOtherErrors(t *testing.T) {
+	for name, failing := range map[string]func(installedFor time.Duration) uint64{
+		"steady errors": func(time.Duration) uint64 { return 3 },
+		"a database restarts": func(d time.Duration) uint64 {
+			if d > 2*time.Second && d <= 7*time.Second {
+				return 10
+			}
+			return 0
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withFleet(t, 1, "v1", func(t *testing.T, f *fleet) {
+				served := map[string]time.Duration{} // by release
+				f.countRequests(func(s *server) uint64 {
+					if s.release != "v1" {
+						served[s.release] += time.Second
+					}
+					return failing(served[s.release])
+				})
+				time.Sleep(time.Minute)
+				for _, value := range []string{"v2", "v3"} { // the second one follows at once
+					f.start(0, value, func(o *api.RolloutOptions) { o.Watch = seconds(10) })
+					f.result(0, api.RolloutPromoted, "")
+				}
+			})
+		})
+	}
+}
