@@ -80,6 +80,25 @@ func (s *state) forgetBuilds(rollout string) {
 	s.Builds = where(s.Builds, func(b installedBuilds) bool { return b.Rollout != rollout })
 }
 
+// adoptBuilds corrects the builds of the installed release if the user has started others, as
+// with "docker compose pull" and "up". A return must bring back what ran, unless that crashes.
+func (in Installer) adoptBuilds(ctx context.Context, s *state, now compose.Containers) {
+	if !s.current() {
+		return
+	}
+
+	builds := s.buildsOf(s.Last.Order.ID())
+	for _, c := range now {
+		name := c.Config.Image
+		recorded, ok := builds[name]
+		if ok && c.Image != recorded.ID && c.Created.After(s.Last.Expected.Ended) && c.Runs() && !crashed(c) {
+			found, _ := in.image(ctx, c.Image) // after an error, the build has no digest
+			found.ID = c.Image
+			builds[name] = buildOf(name, found, recorded.Digest != "")
+		}
+	}
+}
+
 // hasOwnBuild reports whether the install starts an image, and only its tag decides which build that is.
 func (r *replacement) hasOwnBuild(i releaseImage) bool {
 	users := r.active.Where(func(s compose.Service) bool { return s.ImageOf(r.order.Release) == i.name })

@@ -229,3 +229,47 @@ func TestCommandsOfAGoodDeploy(t *testing.T) {
 		h.want([]int{download, len(h.outputs), len(h.runs)}, "[7 9 1]")
 	})
 }
+
+func TestBuildThatTheUserHasStarted(t *testing.T) {
+	t.Parallel()
+	rollBack := func(h *fakeHost) {
+		h.want(h.do(protocol.ForDeploy, "v2", "a"), "[]")
+		h.want(h.do(protocol.ForRollback, "v1", "a"), "[*]")
+	}
+	undo := func(h *fakeHost) {
+		h.want(h.do(protocol.ForDeploy, "v2", "a"), "[]")
+		h.want(h.do(protocol.ForUndo, "v1", "b"), "[*]")
+	}
+	repair := func(h *fakeHost) { h.want(h.do(protocol.ForRepair, "v1", "a"), "[*]") }
+	for name, tt := range map[string]struct {
+		then    func(*fakeHost)
+		crashes bool
+		want    string
+	}{
+		"rollback":          {rollBack, false, "second"},
+		"undo":              {undo, false, "second"},
+		"repair":            {repair, false, "second"},
+		"repair of a crash": {repair, true, "first"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withBuilds(t, func(h *fakeHost, stored map[string]image) {
+				time.Sleep(time.Minute) // virtual
+				stored["second"] = image{ID: "second"}
+				h.images["shop:v1"] = stored["second"]
+				for _, c := range h.all.Of("app", "worker") {
+					byHand := h.find(c.ID)
+					byHand.Image = "second"
+					byHand.Created = time.Now()
+					if tt.crashes {
+						byHand.State.Status, byHand.State.ExitCode = "restarting", 1
+					}
+				}
+
+				moved := h.compareTag("v1")
+				tt.then(h)
+				h.want(h.find("app").Image, tt.want)
+				h.want(moved, fmt.Sprint(tt.crashes))
+			})
+		})
+	}
+}

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/gossip/gossip/agent/internal/deploy/install/compose"
 )
 
 // This file finds out whether the installed tag names another build by now. It pulls no image, and
@@ -21,11 +23,14 @@ func (in Installer) tagMoved(ctx context.Context, tag string) bool {
 	if err != nil || !in.has(s.record, s.Last.Order.ID()) || s.Release != tag {
 		return false
 	}
-	builds := s.buildsOf(s.Last.Order.ID())
-	if len(builds) == 0 || in.checkDockerRuns(ctx) != nil {
+	if len(s.buildsOf(s.Last.Order.ID())) == 0 || in.checkDockerRuns(ctx) != nil {
 		return false
 	}
 
+	// If Docker does not list the containers, the record applies.
+	now, _ := in.listContainers(ctx, compose.ProjectLabel, s.Last.Expected.Project)
+	in.adoptBuilds(ctx, &s, now)
+	builds := s.buildsOf(s.Last.Order.ID())
 	for name, installed := range builds {
 		if found, err := in.image(ctx, name); err == nil && found.ID != installed.ID {
 			return true

@@ -39,6 +39,10 @@ func (in Installer) prepareCompose(ctx context.Context, order job, s *state) (r 
 	if err = r.selectFiles(ctx, in); err != nil {
 		return nil, because("Compose does not accept the files", err)
 	}
+	if order.keepsBuilds && !order.RollsBack { // the pull is about to restore the builds
+		now, _ := r.list(ctx) // decide reports an error
+		r.adoptBuilds(ctx, s, now)
+	}
 	if err = r.pull(ctx); err != nil {
 		return nil, err
 	}
@@ -60,6 +64,7 @@ func (in Installer) prepareCompose(ctx context.Context, order job, s *state) (r 
 	// Record the state before the deploy, for a rollback. On a retry or in the rollback itself, the
 	// deploy has already changed the host, so the first record stays.
 	if !s.changedBy(order.Rollout) {
+		r.adoptBuilds(ctx, s, r.before)
 		r.noteWhatRuns()
 	}
 
