@@ -39,15 +39,23 @@ func (r *replacement) checkAnonymousVolumes(ctx context.Context) error {
 		r.download.Hiding = r.findHidingVolumes(ctx)
 	}
 
+	// Without its VOLUME, the next container would start without the data.
+	const remedy = "if it has only code, remove that VOLUME; " +
+		"if it holds data, keep that VOLUME and leave it empty in the image"
 	for _, v := range r.download.Hiding {
 		volume := "the anonymous volume of " + v.Service + " at " + v.Target
 		if v.Unknown {
 			r.warn("%s may hide files of the new image; Docker cannot show them", volume)
 			continue
 		}
-		const isNew = true
+
+		// Files such as logs differ in each build, so -force is needed only once for a volume.
+		isNew := !slices.Contains(r.state.AcceptedHiding, v)
+		if isNew && r.order.Forced {
+			r.state.AcceptedHiding = append(r.state.AcceptedHiding, v)
+		}
 		problem := volume + " hides files that the new image changes, so the old files stay in use"
-		r.order.findings.Object(force.HiddenFiles, isNew, problem, "remove that VOLUME, move the files out of it")
+		r.order.findings.Object(force.HiddenFiles, isNew, problem, remedy)
 	}
 	return r.order.refusal(r.order.findings)
 }

@@ -122,3 +122,29 @@ func TestImagesAreComparedBeforeTheDrain(t *testing.T) {
 		}
 	})
 }
+
+// The logs of a build, or the seed of a database, differ in each image.
+func TestAcceptedVolumeOnlyWarns(t *testing.T) {
+	t.Parallel()
+	withShop(t, func(h *fakeHost) {
+		h.addVolume(map[string]string{"v1": "a1", "v2": "a2", "v3": "a3"})
+		const refusal = "the anonymous volume*, or use -force"
+		h.want(h.do(protocol.ForUndo, "v3", "a"), "[*]")
+		h.want(h.do(protocol.ForDeploy, "v1", "b"), refusal)
+		h.want(h.download("v1", "c"), refusal)
+
+		h.want(h.carry(protocol.Order{Release: "v2", Purpose: protocol.ForDeploy, Rollout: "d", Force: true}, nil), "[-force*]")
+		for _, tag := range []string{"v1", "v3"} {
+			h.want(h.download(tag, tag), "[*]")
+			h.want(h.do(protocol.ForDeploy, tag, tag), "[the anonymous volume of app at /code hides*]")
+		}
+	})
+}
+
+func TestRemedyForHiddenFilesSparesData(t *testing.T) {
+	t.Parallel()
+	withShop(t, func(h *fakeHost) {
+		h.addVolume(map[string]string{"v1": "seed 1", "v2": "seed 2"})
+		h.want(h.download("v2", "a"), "*if it holds data, keep that VOLUME*")
+	})
+}

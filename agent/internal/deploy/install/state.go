@@ -70,6 +70,8 @@ type details struct {
 	History plan.History `json:"history,omitzero"`
 	// Builds has the images with which the recent installs have succeeded, the latest first.
 	Builds []installedBuilds `json:"builds,omitempty"`
+	// AcceptedHiding has the volumes for which -force has accepted that they hide files.
+	AcceptedHiding []hidingVolume `json:"accepted_hiding,omitempty"`
 }
 
 // installed is an install that has succeeded.
