@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/gossip/gossip/agent/internal/deploy/install/observe"
@@ -28,6 +29,17 @@ func TestMovedDataStaysInUse(t *testing.T) {
 		kept := step.Action == Keep && step.Deviation == observe.OtherData
 		if kept != tt.kept || tt.policy.Refuses && (len(p.Objections) > 0) != tt.refused {
 			t.Errorf("%s: got %+v, %v", name, step, p.Objections)
+		}
+	}
+}
+
+func TestAnonymousVolumeAdoptedByItsName(t *testing.T) {
+	t.Parallel()
+	own, other := strings.Repeat("a", 64), strings.Repeat("b", 64)
+	for source, objects := range map[string]bool{own: false, other: true} {
+		in := input(Policy{Refuses: true}, "app released data="+own, "app released data="+source)
+		if got := Decide(in).Objections; len(got) > 0 != objects {
+			t.Errorf("%s: got %v", source, got)
 		}
 	}
 }

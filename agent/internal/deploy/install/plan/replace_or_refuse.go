@@ -103,7 +103,8 @@ func (p *Plan) keepsData(s compose.Service) bool {
 // movesData reports whether a service gets another source in place of a mount with data.
 func movesData(s compose.Service, m compose.Attachment) bool {
 	wanted, declared := s.Mounts[m.Target()]
-	return declared && (m.Type == "volume" || m.HasData()) && !compose.Matches(wanted.Source, m.Origin())
+	adopted := m.Anonymous() && wanted.Source == m.Name // as an external volume
+	return declared && (m.Type == "volume" || m.HasData()) && !adopted && !compose.Matches(wanted.Source, m.Origin())
 }
 
 // works reports whether a container runs, and does not wait for its restart after a crash. A
