@@ -28,6 +28,8 @@ func (in Installer) Serve(ctx context.Context, from io.Reader, to io.Writer) err
 		cancel()
 	}()
 
+	in.System = unitSystem{in.System}
+
 	// A crash may have left the files of a release half written.
 	in.finishFiles()
 
@@ -58,4 +60,13 @@ func (in Installer) Serve(ctx context.Context, from io.Reader, to io.Writer) err
 	}
 	_, writeErr := to.Write(answer.Line())
 	return errors.Join(err, writeErr)
+}
+
+// unitSystem lets "compose config" see the variables that systemd gives "compose up". That holds
+// only in the installer's own unit: 'gossip service init' has those of the user's shell.
+type unitSystem struct{ System }
+
+func (s unitSystem) Output(ctx context.Context, c Command) (string, error) {
+	c.Inherit = c.Inherit || c.Release != ""
+	return s.System.Output(ctx, c)
 }

@@ -3,6 +3,7 @@ package install
 import (
 	"context"
 	"fmt"
+	"net"
 	"os"
 	"regexp"
 	"strings"
@@ -123,4 +124,24 @@ func TestReleaseInAKeptContainer(t *testing.T) {
 			})
 		})
 	}
+}
+
+// "compose up" runs in a unit, and so has LOGNAME and what "systemctl set-environment" has set.
+func TestVariablesOfSystemdAreSet(t *testing.T) {
+	t.Parallel()
+	withShop(t, func(h *fakeHost) {
+		h.warnOfVariables()
+		h.edit("right", "$zone")
+		h.resolve = func(c Command) string {
+			text := strings.ReplaceAll(h.read(h.Compose), "${RELEASE}", c.Release)
+			if c.Inherit {
+				return strings.ReplaceAll(text, "$zone", "eu1")
+			}
+			return text
+		}
+
+		near, far := net.Pipe()
+		go func() { _ = h.Serve(h.t.Context(), far, far) }()
+		must(h.t, protocol.Download(h.t.Context(), near, protocol.Order{Purpose: protocol.ForDeploy, Rollout: "a"}, []byte("v2")))
+	})
 }
