@@ -67,8 +67,11 @@ func (p *Plan) checkKeptRelease(s compose.Service) {
 
 	// With the label, each deploy would restart a database.
 	remedy := "remove it there"
-	if !slices.ContainsFunc(in.Containers.Of(s.Name), hasData) {
+	switch own := in.Containers.Of(s.Name); {
+	case !slices.ContainsFunc(own, hasData):
 		remedy += ", " + addLabel
+	case s.Ends && !slices.ContainsFunc(own, compose.Container.Runs):
+		remedy += "; if it is a job that exits, " + addLabel
 	}
 	problem := s.Name + " has ${RELEASE} in its settings, but keeps the value that its container was created with"
 	p.Object(force.StaleRelease, harms, problem, remedy)

@@ -23,3 +23,11 @@ func TestResumedDeployKeepsItsOwnContainer(t *testing.T) {
 		t.Errorf("got %v", got)
 	}
 }
+
+func TestJobWithAFolderIsToldOfTheLabel(t *testing.T) {
+	t.Parallel()
+	got := Decide(input(Policy{Refuses: true}, "job stopped data=a", "job data=a passes ends")).Objections
+	if len(got) != 1 || !strings.Contains(got[0].Remedy, "if it is a job that exits, "+addLabel) {
+		t.Errorf("got %v", got)
+	}
+}
