@@ -205,7 +205,7 @@ var table = []row{
 	{
 		HiddenFiles, traffic,
 		"an anonymous volume would hide changed files of the new image",
-		"remove the VOLUME, or move the files out of it",
+		"remove the VOLUME if it has only code; if it has data, keep it",
 	},
 	{
 		UnsetVariable, traffic,
