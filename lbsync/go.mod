@@ -7,8 +7,8 @@ require (
 	github.com/hashicorp/hcl/v2 v2.25.0
 	github.com/prometheus/client_golang v1.25.0
 	github.com/rogpeppe/go-internal v1.16.0
-	github.com/gossip/gossip/agent v0.0.0-20270105195931-95bfa05104c6
-	github.com/gossip/gossip/dnsserver v0.0.0-20270105195544-0620da8aabba
+	github.com/gossip/gossip/agent v0.0.0-20270105212244-a799ea59889e
+	github.com/gossip/gossip/dnsserver v0.0.0-20270105212014-3b588e5dda38
 	github.com/zclconf/go-cty v1.19.0
 	go.yaml.in/yaml/v3 v3.0.6
 	golang.org/x/sys v0.51.0
