@@ -4,6 +4,7 @@ package underload_test
 
 import (
 	"bytes"
+	"fmt"
 	"os"
 	"regexp"
 	"slices"
@@ -61,7 +62,15 @@ provider "gossip" { address = "` + f.LB.RPC + `" }`))(t)
 	}
 	apply("v2", 0, "4 added")
 	must(tf.Must(ctx, "plan", "-detailed-exitcode", "-var=release=v2"))(t)
-	apply(fleet.Answers500, 1, "500 Internal Server Error")
+	apply(fleet.Answers500, 1, "web-1: the handler failed")
+	// The provider omits the output of handlers, so the cause is only in the log of the agent.
+	cause := regexp.MustCompile(`Output of script .*500 Internal Server Error`)
+	eventually(ctx, t, func() error {
+		if log := f.Hosts[0].Log(); !cause.MatchString(log) {
+			return fmt.Errorf("the log of web-1 does not match %q:\n%s", cause, log)
+		}
+		return nil
+	})
 
 	result := load.Stop()
 	if t.Logf("%d requests: %v", result.Requests, result.Answers); result.Err() != nil {
