@@ -3,6 +3,7 @@ package joining
 import (
 	"fmt"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -114,6 +115,33 @@ func TestReleaseOfOneHostReachesANewHost(t *testing.T) {
 				f.Must(err)
 				time.Sleep(10 * time.Second)
 				wantValues(f, "1", "1", 0, 5)
+			})
+		})
+	}
+}
+
+// The check of one store must not keep it apart from the store that its own agent checks at that moment.
+func TestLoneStoresMergeInAnyOrder(t *testing.T) {
+	for after := time.Duration(0); after < 20*time.Millisecond; after += time.Millisecond {
+		t.Run(after.String(), func(t *testing.T) {
+			clustertest.WithFleet(t, func(t *testing.T, f clustertest.Fleet) {
+				f.Run(clustertest.Place{}, 0, 1, 2)
+				for host, pair := range []string{"a=1", "b=1", "c=1"} {
+					f.Put(host, pair)
+				}
+
+				var joins sync.WaitGroup
+				for host, delay := range []time.Duration{after, 10 * time.Millisecond} {
+					joins.Go(func() {
+						time.Sleep(delay)
+						if _, err := joinHosts(f, 2-host, 1-host); err != nil {
+							t.Error(err)
+						}
+					})
+				}
+				joins.Wait()
+				time.Sleep(time.Minute)
+				f.WantOneCluster("a=1 b=1 c=1", 0, 1, 2)
 			})
 		})
 	}
