@@ -10,7 +10,7 @@ require (
 	github.com/hashicorp/terraform-plugin-go v0.31.0
 	github.com/hashicorp/terraform-plugin-log v0.11.0
 	github.com/hashicorp/terraform-plugin-testing v1.16.0
-	github.com/gossip/gossip/agent v0.0.0-20270105212244-a799ea59889e
+	github.com/gossip/gossip/agent v0.0.0-20270105222912-620cf17b0cfa
 	golang.org/x/crypto v0.61.0
 )
 
