@@ -30,7 +30,7 @@ type machine struct {
 	process    *process  // nil: no agent runs
 	site       site
 	serf       *memberlist.Memberlist
-	leaving    bool // its agent still runs, but is no longer read
+	leaving    *process // its agent still runs, but only its stable release is read
 }
 
 func address(n int) netip.AddrPort {
@@ -212,7 +212,9 @@ func (w *world) halt(m *machine, verb string) (crash bool) {
 	if crash = (verb == "kill" || verb == "poweroff") && !m.diskFull; crash { // what the agent writes from now on is lost
 		w.ok(os.CopyFS(dir+".crash", os.DirFS(dir)))
 	}
-	m.leaving = verb == "leave" || verb == "terminate"
+	if verb == "leave" || verb == "terminate" {
+		m.leaving = p
+	}
 	w.background("stop", func() error {
 		defer p.stop()
 		switch verb {
@@ -225,7 +227,7 @@ func (w *world) halt(m *machine, verb string) (crash bool) {
 	}, w.ok)
 	w.finish()
 	m.founding.ended(!crash && !m.diskFull)
-	if m.leaving = false; crash {
+	if m.leaving = nil; crash {
 		w.replace(dir, dir+".crash")
 	}
 	return crash

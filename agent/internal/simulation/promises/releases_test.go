@@ -1,6 +1,7 @@
 package promises
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -119,6 +120,7 @@ func (p *process) readRelease() (r releaseReading) {
 // observeReleases checks the releases on all hosts. revised has those with a new view.
 func (w *world) observeReleases(revised [maxHosts]bool) {
 	var runs [maxHosts][]installation
+	var promoted [maxHosts]string // the stable values of agents that leave, and may still drive
 	hosts := slices.DeleteFunc(slices.Clone(w.machines[:]), func(m *machine) bool { return m.starts == 0 })
 	for _, m := range hosts {
 		r := &w.releases[m.index]
@@ -131,15 +133,17 @@ func (w *world) observeReleases(revised [maxHosts]bool) {
 			}
 		}
 		m.server = m.site.state()
-		if r.installed = m.server.installed; !m.leaving { // it may have promoted, which shows on others later
+		if r.installed = m.server.installed; m.leaving == nil {
 			runs[m.index] = m.site.takeRuns()
+		} else if stable, _, err := m.leaving.reader.KVGetStable(w.t.Context(), releaseKey); err == nil {
+			promoted[m.index] = string(stable.Value) // others may get the record of the rollout before the value
 		}
 	}
 	w.model.trackFaults()
 	w.model.trackServers()
 	w.model.trackUndos()
 	for _, check := range []func(*verdict, releaseReading){ // a promotion on any host explains the values on all
-		func(v *verdict, r releaseReading) { v.checkPromotion(r.stable) },
+		func(v *verdict, r releaseReading) { v.checkPromotion(cmp.Or(r.stable, promoted[v.o.index])) },
 		func(v *verdict, r releaseReading) {
 			for _, run := range runs[v.o.index] {
 				w.log(fmt.Sprintf("%s installs %q", hostName(v.o.index), run.value))
