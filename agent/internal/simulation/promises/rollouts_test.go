@@ -139,7 +139,7 @@ func (v *verdict) checkRestart(run installation, own releaseReading) {
 	if stable && r.restores() && !r.aborted && !v.faulted && v.undisturbed(r) && v.reliable(v.o, r) && v.o.server.outage.Before(r.at) && !r.passesOver(v.o) {
 		v.add("rollouts: an undo goes back", "installs %q, although %s passes there", run.value, r.value)
 	}
-	single := r.deploy && len(r.waves) == 1 && !r.several
+	single := r.deploy && !r.several && (len(r.waves) == 1 || r.waves == nil) // nil: its start has not returned yet
 	if !own.drained && !r.options.has("nodrain") && !single && v.o.serves() {
 		v.add("rollouts: a handler runs without a drain", "installs %q", run.value)
 	}
