@@ -1,6 +1,8 @@
 package zone_test
 
 import (
+	"net/netip"
+	"strings"
 	"testing"
 
 	"github.com/gossip/gossip/dnsserver/zone"
@@ -38,10 +40,7 @@ func TestQueryTellsDownFromNoData(t *testing.T) {
 		zone.NXDomain: {"none.service.gossip", "db.service.consul"},
 	} {
 		for _, name := range names {
-			wire, err := zone.ParseName(name)
-			if err != nil {
-				t.Fatal(err)
-			}
+			wire := wireName(name)
 			if got := z.Query(wire, zone.TypeAAAA).Outcome; got != want {
 				t.Errorf("Query of %s: got %v, want %v", name, got, want)
 			}
@@ -55,6 +54,88 @@ func TestQueryTellsDownFromNoData(t *testing.T) {
 			if got := z.WithTrust(zone.Doubtful).Query(wire, zone.TypeAAAA).Outcome; got != zone.Unsure {
 				t.Errorf("Query of %s in an incomplete zone: got %v, want unsure", name, got)
 			}
+		}
+	}
+}
+
+// c-ares caches a plain empty answer for an hour, even if the other type has records.
+func TestTypeIsDownWhileItsInstancesGetNoTraffic(t *testing.T) {
+	t.Parallel()
+	tags := map[string]string{"dc": "eu", "env": "prod"}
+	four := live("four", "10.0.0.1", zone.Service{Name: "web"})
+	four.Tags = tags
+	sources := map[string]struct {
+		member, address string
+		resolved        []netip.Addr
+	}{
+		"of the member":   {member: "fd00::2"},
+		"of the instance": {member: "10.0.0.2", address: "fd00::9"},
+		"of a host name":  {member: "10.0.0.2", address: "web.example", resolved: addrs("fd00::9")},
+	}
+
+	for reason, exclude := range map[string]func(*zone.Member){
+		"critical": func(m *zone.Member) { m.Services[0].Critical = true },
+		"drained":  func(m *zone.Member) { m.Services[0].Drain = true },
+		"flapping": func(m *zone.Member) { m.Services[0].Flapping = true },
+		"backup":   func(m *zone.Member) { m.Services[0].Priority = 1 },
+		"leaving":  func(m *zone.Member) { m.Live = false },
+		"failed":   func(m *zone.Member) { m.Down = true },
+	} {
+		for source, from := range sources {
+			six := func() *zone.Member {
+				m := live("Six", from.member, zone.Service{Name: "web", Address: from.address, Resolved: from.resolved})
+				m.Tags = tags
+				return m
+			}
+			excluded := six()
+			exclude(excluded)
+			usable := configured(t, zone.Config{Alt: []string{"consul"}}, four, six())
+			down := usable.Update(adds(excluded))
+
+			for state, tt := range map[string]struct {
+				zone *zone.Zone
+				want zone.Outcome
+			}{
+				"usable":                {usable, zone.Success},
+				"excluded":              {down, zone.Down},
+				"in an incomplete zone": {down.WithTrust(zone.Doubtful), zone.Down},
+				"with another label":    {down.Update(adds(live("six", "10.0.0.3"))), zone.Down},
+				"removed":               {down.Update([]zone.Change{{Name: "Six"}}), zone.NoData},
+			} {
+				for _, name := range []string{"web.service.gossip", "web.service.consul", "eu.dc.prod.env.web.service.gossip"} {
+					if got := tt.zone.Query(wireName(name), zone.TypeAAAA).Outcome; got != tt.want {
+						t.Errorf("%s, address %s, %s: %s is %v, want %v", reason, source, state, name, got, tt.want)
+					}
+				}
+			}
+		}
+	}
+}
+
+func TestOnlyTypesOfInstancesAreDown(t *testing.T) {
+	t.Parallel()
+	up := live("up", "10.0.0.1", zone.Service{Name: "web"}, zone.Service{Name: "web", Port: 80, Drain: true},
+		zone.Service{Name: "four"}, zone.Service{Name: "four", Critical: true})
+	up.Tags = map[string]string{"dc": "eu"}
+	failed := live("failed", "10.0.0.2")
+	failed.Down = true
+	failed.Tags = up.Tags
+	moved := *failed
+	moved.Addrs = addrs("fd00::2")
+	z := newZone(t, up, failed).Update(adds(&moved))
+
+	for question, want := range map[string]zone.Outcome{
+		"web.service.gossip SRV":       zone.Down,
+		"_web._tcp.service.gossip SRV": zone.Down,
+		"eu.dc.tag.gossip AAAA":        zone.Down,
+		"four.service.gossip AAAA":     zone.NoData,
+		"four.service.gossip SRV":      zone.NoData,
+		"web.service.gossip TXT":       zone.NoData,
+		"_web._tcp.service.gossip A":   zone.NoData,
+	} {
+		name, qtype, _ := strings.Cut(question, " ")
+		if got := z.Query(wireName(name), types[qtype]).Outcome; got != want {
+			t.Errorf("%s: got %v, want %v", question, got, want)
 		}
 	}
 }

@@ -107,11 +107,32 @@ func lines(r zone.Result) []string {
 	return out
 }
 
+// wireName converts a name with any characters to wire format. It returns nil if a label or the name
+// has an invalid length.
+func wireName(name string) []byte {
+	if name == "." {
+		return []byte{0}
+	}
+
+	var wire []byte
+	for label := range strings.SplitSeq(strings.TrimSuffix(name, "."), ".") {
+		if label == "" || len(label) > 63 {
+			return nil
+		}
+		wire = append(wire, byte(len(label)))
+		wire = append(wire, label...)
+	}
+	if len(wire) >= 255 {
+		return nil
+	}
+	return append(wire, 0)
+}
+
 func lookup(t testing.TB, z *zone.Zone, name string, qtype zone.Type) zone.Result {
 	t.Helper()
-	wire, err := zone.ParseName(name)
-	if err != nil {
-		t.Fatal(err)
+	wire := wireName(name)
+	if wire == nil {
+		t.Fatalf("%q is not a domain name", name)
 	}
 	return z.Lookup(wire, qtype)
 }
