@@ -89,7 +89,7 @@ func (z *Zone) lookupAlt(key []byte, t Type) Result {
 		// As in Consul, a service without a usable instance does not exist.
 		return Result{NXDomain, alt, nil}
 	}
-	return Result{site.withoutRecords(n), alt, nil}
+	return Result{site.withoutRecords(n, t), alt, nil}
 }
 
 // inUnknownAltSite reports whether a missing name of an alternative zone may belong to a site or a

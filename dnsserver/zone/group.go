@@ -15,6 +15,7 @@ type group struct {
 	policy         *policy
 	instanceSuffix string // for a service: the name of an instance without the member's label
 	ranks          ranks
+	types          typeCounts
 	active         selection // the instances that get traffic
 
 	a, aaaa, srv, ptr, cname lazySet
@@ -33,6 +34,7 @@ func (g *group) edit(old *group, changes []item[*entry]) (changed bool) {
 	// Update the counts that decide which instances get traffic. Collect the edits, so that the
 	// record sets of old can be patched instead of built again.
 	g.ranks = old.ranks.clone()
+	g.types = old.types
 	var edits []entryEdit
 	for _, c := range changes {
 		was, _ := old.entries.get([]byte(c.key))
@@ -44,6 +46,8 @@ func (g *group) edit(old *group, changes []item[*entry]) (changed bool) {
 		}
 		g.ranks.add(was, -1)
 		g.ranks.add(c.value, 1)
+		g.types.add(was, -1)
+		g.types.add(c.value, 1)
 	}
 
 	g.active = g.ranks.selection()

@@ -17,14 +17,15 @@ type instance struct {
 	weight         uint32
 	port, priority uint16
 	rank           rank
-	busy           bool // it is usable, and Service.Busy
+	busy           bool    // it is usable, and Service.Busy
+	types          typeSet // of its records while it gets traffic
 }
 
 // newInstance returns the instance for one of the member's services, with the rank that decides
 // whether it is in answers. An instance that drains or has an invalid address is excluded. old is the
 // previous version of the node, whose hosts are reused.
 func (n *node) newInstance(cfg *settings, s *Service, old *node) instance {
-	i := instance{service: s.Name, host: n.host, rank: rankExcluded}
+	i := instance{service: s.Name, host: n.host, rank: rankExcluded, types: n.serviceTypes(s)}
 	if s.Drain {
 		return i
 	}

@@ -14,7 +14,7 @@ const (
 	Unsure                  // not found, but the zone may be incomplete (Doubtful)
 	Unready                 // the zone is not ready
 	Dynamic                 // the server provides the records
-	Down                    // NoData, because no member of the name is in answers; only from Query
+	Down                    // NoData, because the members or instances get no traffic; only from Query
 )
 
 func (o Outcome) String() string {
@@ -93,16 +93,19 @@ func (z *Zone) resultAt(in *Zone, n Name, t Type) Result {
 	if set := n.answer(t); set != nil {
 		return Result{Success, in, set}
 	}
-	return Result{z.withoutRecords(n), in, nil}
+	return Result{z.withoutRecords(n, t), in, nil}
 }
 
 // withoutRecords returns the outcome for a name that has no records of the type in the question.
-func (z *Zone) withoutRecords(n Name) Outcome {
+func (z *Zone) withoutRecords(n Name, t Type) Outcome {
 	switch {
-	case !n.hasNoMembers():
-		return NoData
-	case z.trust == Doubtful:
+	case n.hasNoMembers() && z.trust == Doubtful:
 		return Unsure // the member list may be incomplete
+	case n.hasNoMembers():
+		return Down
+	case n.hasInstanceFor(t):
+		// Not Unsure: after SERVFAIL for one address family, some clients also discard the other.
+		return Down
 	}
-	return Down
+	return NoData
 }

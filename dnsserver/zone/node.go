@@ -12,7 +12,8 @@ import (
 // change with its predecessor.
 type node struct {
 	name           string
-	label          string // "" if the member has no name of its own
+	label          string       // "" if the member has no name of its own
+	addrs          []netip.Addr // also while the member is down
 	tags           map[string]string
 	services       []*Service // equal ones are shared between members, see update.share
 	nameserver     bool
@@ -62,6 +63,7 @@ func newNode(cfg *settings, m *Member, label string, old *node) *node {
 	n := &node{
 		name:       m.Name,
 		label:      label,
+		addrs:      m.Addrs,
 		tags:       m.Tags,
 		nameserver: m.Nameserver,
 		live:       m.Live && !m.Down,
@@ -75,7 +77,7 @@ func newNode(cfg *settings, m *Member, label string, old *node) *node {
 	n.setTags(old)
 
 	// Names such as VALUE.KEY.tag list members, not services. There the member counts as one instance.
-	itself := instance{host: n.host}
+	itself := instance{host: n.host, types: addrTypes(n.addrs...)}
 	if !n.live {
 		itself.rank = rankExcluded
 	}
@@ -233,7 +235,8 @@ func (n *node) sameHost(m *Member) bool {
 	live := m.Live && !m.Down
 	stale := m.Stale && !m.Down
 	sameStatus := n.live == live && n.down == m.Down && n.flapping == m.Flapping && n.stale == stale
-	return sameStatus && n.nameserver == m.Nameserver && n.host.hasAddrs(a, aaaa) && maps.Equal(n.tags, m.Tags)
+	sameAddrs := n.host.hasAddrs(a, aaaa) && addrTypes(n.addrs...) == addrTypes(m.Addrs...)
+	return sameStatus && sameAddrs && n.nameserver == m.Nameserver && maps.Equal(n.tags, m.Tags)
 }
 
 func (n *node) hasKey(key string) bool {
@@ -263,7 +266,15 @@ func normalServices(all []Service, live bool) []Service {
 	services := slices.Clone(all)
 	for i := range services {
 		if s := &services[i]; s.Drain || !live {
-			*s = Service{Name: s.Name, Tags: s.Tags, Drain: true}
+			// The address, and whether there is a port, decide which of the empty answers are Down.
+			*s = Service{
+				Name:     s.Name,
+				Address:  s.Address,
+				Resolved: s.Resolved,
+				Port:     min(s.Port, 1),
+				Tags:     s.Tags,
+				Drain:    true,
+			}
 		}
 	}
 	slices.SortStableFunc(services, func(a, b Service) int {

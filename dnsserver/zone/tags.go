@@ -78,7 +78,7 @@ func (z *Zone) answerFromMembers(match []*entry, policy *policy, t Type) (Outcom
 	if set := n.answer(t); set != nil {
 		return Success, set
 	}
-	return z.withoutRecords(n), nil
+	return z.withoutRecords(n, t), nil
 }
 
 // intersection returns the entries that are in all groups, ordered by member. There must be at

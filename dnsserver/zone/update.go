@@ -223,7 +223,7 @@ func (u *update) setLabelConflicts(label string, claimants []*node) {
 func (n *node) relabelled(cfg *settings, label string) *node {
 	next := newNode(cfg, &Member{
 		Name:       n.name,
-		Addrs:      slices.Concat(n.host.A.Addrs, n.host.AAAA.Addrs),
+		Addrs:      n.addrs,
 		Tags:       n.tags,
 		Services:   n.serviceValues(),
 		Nameserver: n.nameserver,
