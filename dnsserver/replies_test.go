@@ -43,6 +43,8 @@ func TestReplies(t *testing.T) {
 	const none = -1
 	plain := func(*dns.Msg) {}
 	size := func(octets uint16) func(*dns.Msg) { return func(m *dns.Msg) { m.SetEdns0(octets, false) } }
+	secure := func(octets uint16) func(*dns.Msg) { return func(m *dns.Msg) { m.SetEdns0(octets, true) } }
+	iterative := func(m *dns.Msg) { m.RecursionDesired = false }
 	edns, privateUDP := size(1232), queryContext{udpLimit: maxUDP}
 	tests := []struct {
 		situation string
@@ -85,9 +87,13 @@ func TestReplies(t *testing.T) {
 		{"leaving: the node", leaving, "b.node", dns.TypeA, edns, overUDP, dns.RcodeSuccess, 1, true, 0, false, none, 60},
 		{"more than fits", many, "web.service", dns.TypeA, edns, overUDP, dns.RcodeSuccess, 74, true, 0, true, none, 30},
 		{"more than fits, no EDNS", many, "web.service", dns.TypeA, plain, overUDP, dns.RcodeSuccess, 29, true, 0, true, none, 30},
-		{"more than resolvers accept", many, "web.service", dns.TypeA, edns, overTCP, dns.RcodeSuccess, 100, true, 0, false, none, 30},
-		{"more than resolvers accept, no EDNS", many, "web.service", dns.TypeA, plain, overTCP, dns.RcodeSuccess, 100, true, 0, false, none, 30},
-		{"more than resolvers accept, over UDP", many, "web.service", dns.TypeA, size(4096), privateUDP, dns.RcodeSuccess, 100, true, 0, false, none, 30},
+		{"more than resolvers accept", many, "web.service", dns.TypeA, secure(1232), overTCP, dns.RcodeSuccess, 100, true, 0, false, none, 30},
+		{"more than resolvers accept, without recursion", many, "web.service", dns.TypeA, iterative, overTCP, dns.RcodeSuccess, 100, true, 0, false, none, 30},
+		{"more than resolvers accept, over UDP", many, "web.service", dns.TypeA, secure(4096), privateUDP, dns.RcodeSuccess, 100, true, 0, false, none, 30},
+		{"more than resolvers accept, with a larger size", many, "web.service", dns.TypeA, secure(4097), privateUDP, dns.RcodeSuccess, 202, true, 0, false, none, 30},
+		{"more than resolvers accept, to a program", many, "web.service", dns.TypeA, edns, overTCP, dns.RcodeSuccess, 202, true, 0, false, none, 30},
+		{"more than resolvers accept, to a program without EDNS", many, "web.service", dns.TypeSRV, plain, overTCP, dns.RcodeSuccess, 202, true, 0, false, none, 30},
+		{"more than resolvers accept, to a program over UDP", many, "web.service", dns.TypeA, size(4096), privateUDP, dns.RcodeSuccess, 202, true, 0, false, none, 30},
 		{"more than resolvers accept, to HAProxy", many, "web.service", dns.TypeA, size(8192), privateUDP, dns.RcodeSuccess, 202, true, 0, false, none, 30},
 		{"more than resolvers accept, to HAProxy over TCP", many, "web.service", dns.TypeA, size(8192), overTCP, dns.RcodeSuccess, 202, true, 0, false, none, 30},
 		{"ANY", fresh, "a.node", dns.TypeANY, edns, overUDP, dns.RcodeSuccess, 1, true, 0, false, none, 60},

@@ -32,7 +32,7 @@ func TestTruncation(t *testing.T) {
 		{"SRV", "many.service.gossip.", dns.TypeSRV, 1232, overUDP, 1232, true, 28},
 		{"SRV whole, addresses cut", "many.service.gossip.", dns.TypeSRV, 13000, queryContext{udpLimit: maxUDP}, 13000, false, 300},
 		{"TCP", "many.service.gossip.", dns.TypeSRV, 8192, overTCP, 65535, false, 300},
-		{"a resolver over TCP", "many.service.gossip.", dns.TypeSRV, 4096, overTCP, 65535, false, 100},
+		{"TCP with a small payload", "many.service.gossip.", dns.TypeSRV, 4096, overTCP, 65535, false, 300},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
@@ -84,6 +84,32 @@ func TestMoreThanTCPHolds(t *testing.T) {
 	}
 	if got := ask(t, r, new(dns.Msg).SetQuestion("many.service.gossip.", dns.TypeSRV).SetEdns0(8192, false), overTCP); len(got.Answer) < 1000 || got.Truncated {
 		t.Errorf("SRV: TC %v, %d answers", got.Truncated, len(got.Answer))
+	}
+}
+
+// A limit above the number of instances gives resolvers all records, and keeps the fast path.
+func TestHighLimitOfAnswers(t *testing.T) {
+	t.Parallel()
+	z, err := zone.New(zone.Config{Origin: "gossip.", Answers: 1000})
+	if err != nil {
+		t.Fatal(err)
+	}
+	m := &zone.Member{Live: true, Services: []zone.Service{{Name: "few", Port: 80}}}
+	for port := range uint16(150) {
+		m.Services = append(m.Services, zone.Service{Name: "many", Port: 1 + port})
+	}
+	r := newResponder(z.Update([]zone.Change{{Name: "a", Member: m}}))
+	r.fastPath = newFastPath(&r.settings, r.stats)
+
+	if got := ask(t, r, secureQuery("many.service.gossip.", dns.TypeSRV), overTCP); len(got.Answer) != 150 {
+		t.Errorf("a resolver gets %d of 150 records", len(got.Answer))
+	}
+	packet, err := secureQuery("few.service.gossip.", dns.TypeSRV).Pack()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, ok := r.fastPath.respond(make([]byte, fastReplySize), packet, r.source(), overUDP); !ok {
+		t.Error("a small service needs the slow path")
 	}
 }
 

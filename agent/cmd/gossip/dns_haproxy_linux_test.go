@@ -15,12 +15,12 @@ import (
 )
 
 // writeMembers writes a list of members that offer the service web, as 'gossip members -format
-// json' does.
-func writeMembers(t *testing.T, file string, members int) {
+// json' does. Their names end with domain.
+func writeMembers(t *testing.T, file string, members int, domain string) {
 	t.Helper()
 	var list []string
 	for i := range members {
-		list = append(list, fmt.Sprintf(`{"name": "web%03d", "addr": "10.9.%d.%d:7946", "tags": {"svc:web": "80"}, "status": "alive"}`, i+1, i/250, 1+i%250))
+		list = append(list, fmt.Sprintf(`{"name": "web%03d%s", "addr": "10.9.%d.%d:7946", "tags": {"svc:web": "80"}, "status": "alive"}`, i+1, domain, i/250, 1+i%250))
 	}
 	text := `{"members": [` + strings.Join(list, ",\n") + `]}`
 	if err := os.WriteFile(file+".new", []byte(text), 0o600); err != nil {
@@ -37,12 +37,13 @@ func writeMembers(t *testing.T, file string, members int) {
 func TestHAProxyWithRemoteAgent(t *testing.T) {
 	findProgram(t, "haproxy")
 	for _, tt := range []struct {
-		name string
-		args []string // of the agents
-		fit  int      // servers that HAProxy must have, of 150
+		name   string
+		args   []string // of the agents
+		domain string   // of the members
+		fit    int      // servers that HAProxy must have, of 200
 	}{
-		{"default", nil, 150},
-		{"short answers", []string{"-dns-udp-size=1232"}, 28},
+		{"default", nil, ".eu-west-1.compute.internal", 200},
+		{"short answers", []string{"-dns-udp-size=1232"}, "", 28},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
@@ -77,7 +78,7 @@ func TestHAProxyWithRemoteAgent(t *testing.T) {
 				})
 				return cmd
 			}
-			writeMembers(t, members, 3)
+			writeMembers(t, members, 3, tt.domain)
 			const local = "127.0.0.1:8600"
 			remote := hosts.Addr(1).String() + ":8600"
 			agent := run(0, "gossip", append([]string{"dns", "serve", "-members-file", members, "-dns-addr", local}, tt.args...)...)
@@ -96,8 +97,8 @@ func TestHAProxyWithRemoteAgent(t *testing.T) {
 			run(0, "haproxy", "-db", "-f", file)
 
 			servers := func() int { return strings.Count(ports(socket), " 80 \n") }
-			for _, size := range []int{3, 40, 150} {
-				writeMembers(t, members, size)
+			for _, size := range []int{3, 40, 200} {
+				writeMembers(t, members, size, tt.domain)
 				if err := harness.Until(fmt.Sprintf("%d servers", size), func() bool { return servers() == size }); err != nil {
 					t.Fatalf("%v; there are %d", err, servers())
 				}

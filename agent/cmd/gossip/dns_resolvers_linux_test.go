@@ -20,13 +20,9 @@ func findProgram(t *testing.T, names ...string) {
 	}
 }
 
-// resolverScript runs in its own namespaces, so that all ports and files are free. It starts a
-// gossip DNS server, and a resolver with only the configuration of 'gossip dns snippet'. Then it
-// runs 'gossip dns check' and queries the resolver.
+// resolverScript starts a gossip DNS server, and a resolver with only the configuration of 'gossip dns
+// snippet'. Then it runs 'gossip dns check' and queries the resolver.
 const resolverScript = `
-set -e
-ip link set lo up
-mount --bind resolv.conf /etc/resolv.conf
 gossip dns serve -members-file members.json -node web1 $SERVE >dns.log 2>&1 &
 gossip dns snippet -dns-addr 127.0.0.1:8600 -dns-zone gossip $SNIPPET %[1]s >snippet.conf
 %[2]s >resolver.log 2>&1 &
@@ -63,64 +59,82 @@ const (
 		`exec pdns_recursor --config-dir="$PWD"`
 )
 
-// TestResolvers: with the configuration of 'gossip dns snippet', each resolver forwards the zone to
-// the agent. If the zone is signed, validating resolvers check the signatures.
-func TestResolvers(t *testing.T) {
+// needNamespaces skips the test without the programs, or if inNamespaces cannot work.
+func needNamespaces(t *testing.T, programs ...string) {
+	t.Helper()
 	if os.Getuid() != 0 {
 		t.Skip("resolvers of a host are tested in namespaces, which only root can make")
 	}
-	findProgram(t, "unshare", "dig", "getent", "unbound", "dnsmasq", "named", "pdns_recursor")
+	findProgram(t, append(programs, "unshare")...)
 	if out, err := exec.Command("unshare", "-n", "-m", "-p", "-f", "true").CombinedOutput(); err != nil {
 		t.Skipf("this system makes no namespaces: %v: %s", err, out)
 	}
-	var big strings.Builder // more than BIND accepts
-	for i := range 150 {
-		fmt.Fprintf(&big, `{"name": "big%[1]d", "addr": "10.1.0.%[1]d:7946", "tags": {"svc:big": "80"}, "status": "alive"},`, i+1)
+}
+
+// inNamespaces runs a script in a folder, and returns its output. The script has its own network with
+// only loopback, and its resolver is 127.0.0.1. Its processes end with it.
+func inNamespaces(t *testing.T, dir, script string, env ...string) string {
+	t.Helper()
+	const prepare = `
+set -e
+ip link set lo up
+echo 'nameserver 127.0.0.1' >resolv.conf
+mount --bind resolv.conf /etc/resolv.conf
+`
+	cmd := exec.Command("unshare", "-n", "-m", "-p", "-f", "--kill-child", "sh", "-c", prepare+script)
+	cmd.Dir = dir
+	cmd.Env = append(os.Environ(), env...)
+	out, err := cmd.CombinedOutput()
+	if err != nil {
+		t.Fatalf("%v\n%s", err, out)
+	}
+	return string(out)
+}
+
+// TestResolvers: with the configuration of 'gossip dns snippet', each resolver forwards the zone to
+// the agent. If the zone is signed, validating resolvers check the signatures.
+func TestResolvers(t *testing.T) {
+	needNamespaces(t, "dig", "getent", "unbound", "dnsmasq", "named", "pdns_recursor")
+	var big strings.Builder // more than BIND and PowerDNS accept
+	for i := range 600 {
+		fmt.Fprintf(&big, `{"name": "big%d", "addr": "10.1.%d.%d:7946", "tags": {"svc:big": "80"}, "status": "alive"},`, i, i/250, 1+i%250)
 	}
 	for _, tt := range []struct {
 		name, kind, run string
 		signed          bool
 		validates       bool
+		records         int // of the service big
 	}{
-		{"unbound", "unbound", runUnbound, false, false},
-		{"unbound signed", "unbound", runUnbound, true, true},
-		{"dnsmasq", "dnsmasq", runDnsmasq, false, false},
-		{"dnsmasq signed", "dnsmasq", runDnsmasq + " --dnssec --trust-anchor=.,20326,8,2,E06D44B80B8F1D39A95C0B0D7C65D08458E880409BBC683457104237C7F8EC8D", true, true},
-		{"bind", "bind", runNamed, false, false},
-		{"bind signed", "bind", runNamed, true, true},
-		{"pdns-recursor", "pdns-recursor", runPDNS, false, false},
-		{"pdns-recursor signed", "pdns-recursor", runPDNS, true, true},
+		{"unbound", "unbound", runUnbound, false, false, 100},
+		{"unbound signed", "unbound", runUnbound, true, true, 100},
+		{"dnsmasq", "dnsmasq", runDnsmasq, false, false, 600},
+		{"dnsmasq signed", "dnsmasq", runDnsmasq + " --dnssec --trust-anchor=.,20326,8,2,E06D44B80B8F1D39A95C0B0D7C65D08458E880409BBC683457104237C7F8EC8D", true, true, 100},
+		{"bind", "bind", runNamed, false, false, 100},
+		{"bind signed", "bind", runNamed, true, true, 100},
+		{"pdns-recursor", "pdns-recursor", runPDNS, false, false, 100},
+		{"pdns-recursor signed", "pdns-recursor", runPDNS, true, true, 100},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
 			dir := t.TempDir()
-			for name, text := range map[string]string{
-				"resolv.conf": "nameserver 127.0.0.1\n",
-				"members.json": `{"members": [` + big.String() + `
+			members := `{"members": [` + big.String() + `
 					{"name": "web1", "addr": "10.0.0.1:7946", "tags": {"role": "web", "port": "80"}, "status": "alive"},
 					{"name": "gone", "addr": "10.0.0.3:7946", "tags": {"svc:down": "80,drain"}, "status": "alive"},
-					{"name": "web2", "addr": "10.0.0.2:7946", "tags": {"role": "web", "port": "80"}, "status": "alive"}]}`,
-			} {
-				if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
-					t.Fatal(err)
-				}
+					{"name": "web2", "addr": "10.0.0.2:7946", "tags": {"role": "web", "port": "80"}, "status": "alive"}]}`
+			if err := os.WriteFile(filepath.Join(dir, "members.json"), []byte(members), 0o600); err != nil {
+				t.Fatal(err)
 			}
 			serve, snippet := "", ""
 			if tt.signed {
 				base := strings.TrimSpace(runProgram(t, "gossip", "dns", "keygen", "-dir", dir).stdout)
 				serve, snippet = "-dns-dnssec-key "+base, "-dnssec-key "+base
 			}
-			cmd := exec.Command("unshare", "-n", "-m", "-p", "-f", "--kill-child", "sh", "-c", fmt.Sprintf(resolverScript, tt.kind, "sh -c '"+strings.ReplaceAll(tt.run, "'", `'\''`)+"'"))
-			cmd.Dir, cmd.Env = dir, append(os.Environ(), "SERVE="+serve, "SNIPPET="+snippet)
-			out, err := cmd.CombinedOutput()
-			if err != nil {
-				t.Fatalf("%v\n%s", err, out)
-			}
-			text := string(out)
+			script := fmt.Sprintf(resolverScript, tt.kind, "sh -c '"+strings.ReplaceAll(tt.run, "'", `'\''`)+"'")
+			text := inNamespaces(t, dir, script, "SERVE="+serve, "SNIPPET="+snippet)
 			for _, want := range []string{
 				"ok       resolver 127.0.0.1:53 leads to the agent", "ok       system   programs on this host find ns-web1.gossip",
 				"A\n10.0.0.1\n", "0 25600 80 web1.node.gossip.", "10.0.0.2",
-				"big.service.gossip A: 100\n", "_big._tcp.service.gossip SRV: 100\n",
+				fmt.Sprintf("big.service.gossip A: %d\n", tt.records), fmt.Sprintf("_big._tcp.service.gossip SRV: %d\n", tt.records),
 			} {
 				if !strings.Contains(text, want) {
 					t.Errorf("no %q in\n%s", want, text)

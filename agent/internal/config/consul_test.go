@@ -64,6 +64,10 @@ func TestConsulKeysAreTranslated(t *testing.T) {
 			https_addr = "127.0.0.1:8501" tls_cert = "b" tls_key = "k"`,
 		`alt_domain = "a." domain = "b." dns_config { node_ttl = "0s" a_record_limit = 3 service_ttl { "*" = "5s" } }`: `
 			dns_alt_zones = ["a.", "b."] dns_node_ttl = "0s" dns_answers = 3 dns_service_ttl = "5s"`,
+		`dns_config { enable_truncate = true }`:                    `dns_answers = 65535`,
+		`dns_config { enable_truncate = false }`:                   ``,
+		`dns_config { enable_truncate = true a_record_limit = 3 }`: `dns_answers = 3`,
+
 		`alt_domain = "a." server_rejoin_age_max = "168h"`: `dns_alt_zones = ["consul.", "a."]`,
 		`alt_domain = "a." dns_alt_zones = ["consul"]`:     `dns_alt_zones = ["consul", "a."]`,
 		`telemetry { statsd_address = "h:1" disable_hostname = true } limits { http_max_conns_per_client = 9 }`: `
