@@ -19,12 +19,7 @@ type fastPath struct {
 const fastReplySize = 2048
 
 func newFastPath(settings *replySettings, stats *counters) *fastPath {
-	cfg := fastpath.Config{
-		Size:            advertisedSize,
-		Cookies:         settings.cookies != nil,
-		ResolverSize:    maxResolverSize,
-		ResolverRecords: maxResolverRecords,
-	}
+	cfg := fastpath.Config{Size: advertisedSize, Cookies: settings.cookies != nil}
 	return &fastPath{responder: fastpath.New(cfg), settings: settings, stats: stats}
 }
 

@@ -127,13 +127,12 @@ func (rep *reply) addDown(z *zone.Zone) {
 // addAnswer adds the record set to the answer section, as far as it fits. If all wanted records fit,
 // it also adds the addresses of SRV targets and name servers to the additional section.
 func (r *responder) addAnswer(rep *reply, set *zone.RRset) {
-	// The zone may limit the number of records. Otherwise, a client whose EDNS size is in the range
-	// that resolvers use gets no more records than resolvers accept.
+	// The zone may limit the number of records. Otherwise, a resolver gets no more than it accepts.
 	wanted := set.Len()
 	if set.Answers > 0 {
 		wanted = min(wanted, set.Answers)
-	} else if rep.req.edns.size <= maxResolverSize {
-		wanted = min(wanted, maxResolverRecords)
+	} else if fastpath.FromResolver(int(rep.req.edns.size), rep.req.edns.do, rep.req.rd) {
+		wanted = min(wanted, fastpath.ResolverRecords)
 	}
 
 	// No more records than this can fit, even if they have no data.
@@ -160,14 +159,6 @@ func (r *responder) addAnswer(rep *reply, set *zone.RRset) {
 	}
 	rep.addAdditional(hosts)
 }
-
-// BIND answers SERVFAIL for a set of more than 100 records, PowerDNS Recursor for one of more than
-// 256. Resolvers announce 4096 octets at most by default. A client that announces more gets all
-// records: HAProxy needs them.
-const (
-	maxResolverRecords = 100
-	maxResolverSize    = 4096
-)
 
 // truncate sets the TC bit. The records that fit stay: some clients, such as HAProxy, ignore the TC
 // bit and would treat an empty answer as a service without servers. Over TCP there is no larger

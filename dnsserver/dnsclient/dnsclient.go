@@ -158,9 +158,8 @@ func send(ctx context.Context, network, server string, query *dns.Msg) (*dns.Msg
 	defer cancel()
 
 	if network == "tcp" && !query.RecursionDesired {
-		// An agent limits the records of a large set for clients whose EDNS size looks like that of a
-		// resolver. Announce a larger size to get all records. Recursive queries do not, because some
-		// resolvers forward the size and then reject the long answer.
+		// Without RD, the query looks like that of a resolver, which gets only a sample of a large set
+		// from an agent. Announce a larger size than resolvers do, to get all records.
 		query = query.Copy()
 		query.IsEdns0().SetUDPSize(dns.MaxMsgSize - 1)
 	}

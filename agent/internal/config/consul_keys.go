@@ -1,6 +1,7 @@
 package config
 
 import (
+	"math"
 	"slices"
 	"strings"
 )
@@ -50,6 +51,7 @@ var consulRules = []consulRule{
 	{keys: "recursor", setting: "recursors", adapt: asList},
 	{keys: "dns_config.node_ttl", setting: "dns_node_ttl"},
 	{keys: "dns_config.service_ttl.*", setting: "dns_service_ttl"},
+	{keys: "dns_config.enable_truncate", setting: "dns_answers", adapt: asWholeAnswers},
 	{keys: "dns_config.a_record_limit", setting: "dns_answers"},
 	{keys: "cert_file tls.defaults.cert_file tls.https.cert_file", setting: "tls_cert"},
 	{keys: "key_file tls.defaults.key_file tls.https.key_file", setting: "tls_key"},
@@ -130,8 +132,7 @@ var consulRules = []consulRule{
 	{keys: "dns_config.service_ttl", unused: "for the TTL of one service, set dns_services"},
 	{keys: "dns_config.soa", unused: "for the TTL of negative answers, set dns_negative_ttl"},
 	{
-		keys: "dns_config.udp_answer_limit dns_config.enable_truncate dns_config.disable_compression " +
-			"dns_config.enable_additional_node_meta_txt",
+		keys:   "dns_config.udp_answer_limit dns_config.disable_compression dns_config.enable_additional_node_meta_txt",
 		unused: "dns_answers and dns_udp_size limit the size of answers",
 	},
 	{
@@ -195,6 +196,16 @@ var consulRules = []consulRule{
 func asList(v any) (any, bool) {
 	_, ok := v.(string)
 	return []any{v}, ok
+}
+
+// asWholeAnswers adapts enable_truncate, with which resolvers get all instances from Consul. No DNS
+// message has room for the resulting number of records.
+func asWholeAnswers(v any) (any, bool) {
+	on, ok := v.(bool)
+	if on {
+		return float64(math.MaxUint16), ok
+	}
+	return float64(0), ok
 }
 
 // consulRuleOf returns the rule that lists a key, or nil. Of two keys, the one with the higher rank

@@ -24,8 +24,6 @@ type Config struct {
 	Size int
 	// Cookies turns DNS cookies on.
 	Cookies bool
-	// Clients that announce at most ResolverSize octets get at most ResolverRecords records.
-	ResolverSize, ResolverRecords int
 }
 
 // Sizes in octets: a client cookie, and one with a server cookie (RFC 9018 section 4).
@@ -141,10 +139,8 @@ func (r *Responder) Respond(out, packet []byte, z *zone.Zone, opts Options) ([]b
 			return nil, Result{}
 		}
 
-		// Resolvers accept only ResolverRecords records of a set. A client counts as a resolver if its
-		// EDNS size, q.size, is at most ResolverSize.
-		tooManyForResolver := set.count > r.cfg.ResolverRecords && m.answers >= r.cfg.ResolverRecords
-		if tooManyForResolver && q.size <= r.cfg.ResolverSize {
+		tooManyForResolver := set.count > ResolverRecords && m.answers >= ResolverRecords
+		if tooManyForResolver && FromResolver(q.size, q.do, packet[2]&flagRD != 0) {
 			return nil, Result{} // the slow path selects the records that a resolver gets
 		}
 		result.Truncated = m.truncated

@@ -43,8 +43,8 @@ type question struct {
 	cookie []byte
 }
 
-// parse reads a query and reports whether it is simple enough for the fast path. The flags RD, AD and
-// CD are allowed, as they do not affect the answer.
+// parse reads a query and reports whether it is simple enough for the fast path. It may have the flags
+// RD, AD and CD.
 func (q *question) parse(packet []byte) bool {
 	if len(packet) < headerSize+1+questionTail {
 		return false

@@ -48,7 +48,8 @@ func packSet(s *zone.RRset) any {
 		return (*wireSet)(nil)
 	}
 	// Only the slow path marks an answer as stale, selects a part of the set, or orders by distance.
-	if s.Stale || s.Answers > 0 || s.Order == zone.OrderNearest {
+	limited := s.Answers > 0 && s.Answers < n
+	if s.Stale || limited || s.Order == zone.OrderNearest {
 		return (*wireSet)(nil)
 	}
 

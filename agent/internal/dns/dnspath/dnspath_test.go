@@ -147,7 +147,7 @@ func TestLargestService(t *testing.T) {
 	const near = "127.0.0.1:53"
 	for _, tt := range []struct {
 		name                  string
-		long, resolver        reply // to 8192 bytes over UDP; from the resolver
+		long, resolver        reply // to 65535 bytes over UDP; from the resolver
 		level, resolverLevel  api.Level
 		want, wantForResolver string
 	}{
@@ -163,7 +163,7 @@ func TestLargestService(t *testing.T) {
 				agentAddr + " SOA": goodSOA, agentAddr + " SOA tcp": goodSOA, agentAddr + " A": address, near + " SOA": goodSOA,
 				agentAddr + " PTR":      {answer: dnsclient.Answer{Records: []dnsclient.Record{{Data: "_web._tcp.gossip."}}}},
 				agentAddr + " SRV 1232": srv(30, true), agentAddr + " SRV tcp": srv(150, false),
-				agentAddr + " SRV 8192": tt.long, near + " SRV": tt.resolver,
+				agentAddr + " SRV 65535": tt.long, near + " SRV": tt.resolver,
 			}
 			findings, code := Check(t.Context(), Config{
 				Server: agentAddr, Zone: "gossip.", Resolvers: []string{near}, Ask: w.ask,

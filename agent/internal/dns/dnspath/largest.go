@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/dns/dnssnippet"
 	"github.com/gossip/gossip/agent/internal/system/codes"
 	"github.com/gossip/gossip/dnsserver/dnsclient"
 )
@@ -19,10 +20,8 @@ type service struct {
 const (
 	// maxServices is the maximum number of services to test.
 	maxServices = 1000
-	// packetSize fits into one packet on all networks. longSize is the size that HAProxy requests
-	// with the configuration of 'gossip dns snippet'.
+	// packetSize fits into one packet on all networks.
 	packetSize = 1232
-	longSize   = 8192
 )
 
 // checkLargestService finds the largest service, and tests whether its answer arrives over UDP: HAProxy
@@ -54,13 +53,13 @@ func (c *check) checkLargestService(ctx context.Context) {
 		return
 	}
 
-	// Ask for the largest one as HAProxy does.
+	// Ask for the largest one as HAProxy does with the configuration of 'gossip dns snippet'.
 	const overTCP = "let HAProxy use TCP: 'nameserver agent1 tcp@ADDRESS:PORT' and 'accepted_payload_size 65535'"
 	a, err := c.cfg.Ask(ctx, dnsclient.Question{
 		Server:  c.cfg.Server,
 		Name:    c.largest.query,
 		Type:    "SRV",
-		UDPSize: longSize,
+		UDPSize: dnssnippet.HAProxyPayload,
 	})
 	switch {
 	case err != nil:
@@ -70,7 +69,7 @@ func (c *check) checkLargestService(ctx context.Context) {
 			c.cfg.Server, c.largest.name, c.largest.members, cause(err))
 	case a.Truncated:
 		c.add(agentCheck, api.LevelWarn, codes.AnswerTooLarge,
-			"if HAProxy finds its servers by DNS, "+overTCP+", or set dns_udp_size = 8192 on the agents",
+			"if HAProxy finds its servers by DNS, "+overTCP+", or set dns_udp_size = 65535 on the agents",
 			"a UDP answer of %s has room for %d of the %d members of the service %s",
 			c.cfg.Server, len(a.Records), c.largest.members, c.largest.name)
 	}

@@ -87,12 +87,12 @@ func dnsmasq(v values) string {
 	return b.String()
 }
 
-// haproxySlots is the number of servers in HAProxy's configuration: haproxyPayload bytes hold at
-// least as many SRV records.
-const (
-	haproxySlots   = 200
-	haproxyPayload = 8192
-)
+// haproxySlots is the number of servers in HAProxy's configuration.
+const haproxySlots = 200
+
+// HAProxyPayload is the size of the answers that HAProxy accepts. It holds haproxySlots SRV records
+// with the longest possible targets.
+const HAProxyPayload = 65535
 
 // haproxy returns a resolvers section for the agents, and a backend that follows the SRV records.
 //
@@ -114,8 +114,8 @@ func haproxySections(v values, resolvers, heading string) string {
 	for i, a := range v.addrs {
 		fmt.Fprintf(&b, "  nameserver agent%d %s\n", i+1, a)
 	}
-	fmt.Fprintf(&b, "  # HAProxy uses what fits into one UDP answer. %d bytes hold the records of 100 to 200 members.\n"+
-		"  accepted_payload_size %[1]d\n", haproxyPayload)
+	fmt.Fprintf(&b, "  # HAProxy uses what fits into one UDP answer. Before version 2.4, it accepts at most 8192.\n"+
+		"  accepted_payload_size %d\n", HAProxyPayload)
 	b.WriteString(`  # Remove a server 2 s after it has left the answers, and the last one after 5 s.
   hold obsolete 2s
   hold nx 5s
