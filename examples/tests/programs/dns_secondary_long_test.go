@@ -104,7 +104,7 @@ func TestSecondaries(t *testing.T) {
 }
 
 // TestSecondariesOfManyMembers: the configurations of the examples accept services with more
-// members than BIND allows by default.
+// members than BIND allows by default, and names as they were typed.
 func TestSecondariesOfManyMembers(t *testing.T) {
 	t.Parallel()
 	ctx, stage := within(t), stage(t)
@@ -113,6 +113,9 @@ func TestSecondariesOfManyMembers(t *testing.T) {
 	for i := range 150 {
 		members = append(members, fmt.Sprintf(`{"name": "n%d", "addr": "10.0.0.%d:7946", "tags": {"role": "web", "port": "80"}, "status": "alive"}`, i, i+1))
 	}
+	const cloudName = "web-02.abcdefghij0123456789klmnop.ax.internal.example.net"
+	members = append(members, `{"name": "`+cloudName+`", "addr": "10.0.1.1:7946", `+
+		`"tags": {"svc:runner_x64": "80", "version": "2.1", "opt": "a=b"}, "status": "alive"}`)
 	must(stage.Write("members.json", `{"members": [`+strings.Join(members, ",")+"]}"))(t)
 	dns := must(loopback.FreeAddr("127.0.0.1"))(t)
 	args := []string{"dns", "serve", "-members-file", stage.Path("members.json"), "-node=n0", "-dns-addr=" + dns}
@@ -130,6 +133,12 @@ func TestSecondariesOfManyMembers(t *testing.T) {
 	for _, s := range followers {
 		if n := len(s.same(ctx, t, stage, dns)); n < 10*150 {
 			t.Errorf("%s: %d records", s.name, n)
+		}
+		for _, name := range []string{cloudName + ".node", "runner_x64.service", "2.1.version.tag", "a=b.opt.runner_x64.service"} {
+			out := must(stage.Run(ctx, nil, need(t, "dig"), "@"+harness.Host(s.addr), "-p", strconv.Itoa(harness.Port(s.addr)), "+short", name+".gossip"))(t)
+			if strings.TrimSpace(out.Stdout) != "10.0.1.1" {
+				t.Errorf("%s answers %q for %s", s.name, out.Stdout, name)
+			}
 		}
 	}
 }
