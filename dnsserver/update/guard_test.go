@@ -102,3 +102,18 @@ func TestNodeWithDotsCountsOnce(t *testing.T) {
 		t.Errorf("%d addresses; %d nodes are gone", n, guard.gone)
 	}
 }
+
+func TestOnlyPlainTypedNamesArePublished(t *testing.T) {
+	t.Parallel()
+	p := newPrimary(t)
+	s, _ := newSession(t, p, 0)
+	s.cfg.Source = members(t, 1, "a_x64", "a=b").Load
+	if err := steps(t, s); err != nil {
+		t.Fatal(err)
+	}
+	for node, want := range map[string]int{"a_x64": 1, "a_x5fx64": 1, "a_x3db": 1, "a=b": 0} {
+		if n := p.count(node+".node.svc.example.com.", "A"); n != want {
+			t.Errorf("%s has %d addresses, want %d", node, n, want)
+		}
+	}
+}

@@ -126,6 +126,9 @@ func (s *session) updateName(z *zone.Zone, names renamer, change zone.Delta) {
 	if change.Owner == z.Origin() || isNameServer {
 		return
 	}
+	if _, err := zone.ParseName(change.Owner); err != nil {
+		return // BIND refuses a name such as env=prod by default, and refusals delay other updates
+	}
 
 	var removed, added []record.Record
 	for before, after := range change.RRsets() {

@@ -12,10 +12,14 @@ var activeKey = []byte(key("_active"))
 // lookupActive answers for such a name. ok is false if rel is none.
 func (z *Zone) lookupActive(in *Zone, rel []byte, t Type) (r Result, ok bool) {
 	parent, ok := bytes.CutSuffix(rel, activeKey)
-	if !ok {
+	if !ok || !bytes.HasSuffix(parent, []byte{0}) { // the label may only end with _active
 		return r, false
 	}
-	n, _ := in.names.get(parent)
+	n, stored := in.names.get(parent)
+	if !stored {
+		c, _ := in.findTyped(parent)
+		n = c.name
+	}
 	g, isGroup := n.source.(*group)
 	if !isGroup || n.shape != shapeRFC2782 {
 		return r, false

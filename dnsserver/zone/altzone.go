@@ -141,6 +141,7 @@ func (z *Zone) consulName(rel []byte) (n Name, exists bool) {
 	case strings.HasPrefix(kind, "_"):
 		// _SERVICE._TAG, without "service".
 		labels = slices.Insert(labels, 0, []byte(serviceLabel))
+		rel = slices.Concat(serviceKey, rel)
 	default:
 		return Name{}, false
 	}
@@ -154,18 +155,19 @@ func (z *Zone) consulName(rel []byte) (n Name, exists bool) {
 		key = append(key, 0)
 	}
 	n, _, exists = z.names.find(key)
-	if exists {
+	if n.Exists() {
 		return n, true
 	}
 
-	// A name exists without records if it is the end of a node or tag with dots. For example,
-	// example.node exists if db1.example.node does.
+	// A node that is too long for one label is stored with its dots. And the end of a name with dots
+	// exists without records: example.node exists if db1.example.node does.
 	if string(labels[0]) == nodeLabel {
-		_, _, exists = z.names.find(rel)
-	} else {
-		_, _, exists = z.dottedTags.find(rel)
+		if n, _, exists = z.names.find(rel); n.Exists() {
+			return n, true
+		}
 	}
-	return n, exists
+	n, typedExists := z.findConsulTyped(rel)
+	return n, exists || typedExists
 }
 
 // altSRV has the SRV records of a service in an alternative zone.
@@ -193,7 +195,8 @@ func (g *group) altSRV(set *RRset, main, alt *origin) *RRset {
 		h := hosts[rr.Target]
 		if h == nil {
 			h = rr.Target
-			if name, ok := strings.CutSuffix(h.Name, "."+main.text); ok {
+			// A name that would be too long stays in the main zone. The last dot counts as a length octet.
+			if name, ok := strings.CutSuffix(h.Name, "."+main.text); ok && len(name)+1+len(alt.text) < maxName {
 				h = &Host{Name: name + "." + alt.text, A: h.A, AAAA: h.AAAA}
 			}
 			hosts[rr.Target] = h

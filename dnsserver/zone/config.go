@@ -160,7 +160,7 @@ func (s *settings) setPolicies(cfg *Config) error {
 	s.nodePolicy = policy{ttl: s.nodeTTL, order: OrderStable}
 
 	for name, p := range cfg.Services {
-		label, ok := Label(name)
+		label, ok := groupLabel(name)
 		if !ok {
 			return fmt.Errorf("service %q has no DNS label: remove its settings or rename it", name)
 		}

@@ -35,12 +35,28 @@ func (d Delta) RRsets() iter.Seq2[*RRset, *RRset] {
 // changed, or if its records are the same after all; see Delta.RRsets.
 func Diff(old, now *Zone) iter.Seq[Delta] {
 	return func(yield func(Delta) bool) {
-		for k, pair := range diff(old.names, now.names) {
-			if !yield(Delta{Owner: text(k, now.origin.text), Old: pair[0], New: pair[1]}) {
+		for _, k := range changedKeys(old, now) {
+			d := Delta{Owner: text(k, now.origin.text), Old: old.inCopy(k), New: now.inCopy(k)}
+			if d.Old != d.New && !yield(d) {
 				return
 			}
 		}
 	}
+}
+
+// changedKeys returns the keys at which copies of two generations may differ, in order.
+func changedKeys(old, now *Zone) (keys []string) {
+	for k, pair := range diff(old.names, now.names) {
+		keys = append(keys, k)
+		if pair[0].Exists() != pair[1].Exists() {
+			keys = now.appendTypedKeys(keys, k) // see mayCombineTags
+		}
+	}
+	for k := range diff(old.typed, now.typed) {
+		keys = append(keys, claimedKey(k))
+	}
+	slices.Sort(keys)
+	return slices.Compact(keys)
 }
 
 // recordKey has the data of a record, except for the addresses of its target.

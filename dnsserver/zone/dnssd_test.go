@@ -55,7 +55,8 @@ func TestDNSSDListsOnlyInstancesThatClientsCanReach(t *testing.T) {
 	z := newZone(t,
 		live("a", "10.0.0.1", zone.Service{Name: "web", Port: 80}),
 		live("b", "10.0.0.2", zone.Service{Name: "web", Port: 80, Critical: true}, zone.Service{Name: "web"}),
-		live(strings.Repeat("n", 64), "10.0.0.3", zone.Service{Name: "web", Port: 80}),
+		live(strings.Repeat("n", 63), "10.0.0.4"),
+		live(strings.Repeat("N", 63), "10.0.0.3", zone.Service{Name: "web", Port: 80}), // has no label
 	)
 	checkAnswers(t, z, map[string]string{
 		"_web._tcp.gossip PTR":   "0 PTR a._web._tcp.gossip.",

@@ -5,15 +5,14 @@ import (
 	"strings"
 )
 
-// A node, a tag of a service or a tag value with dots has a second name, in which the dots are not
-// escaped. That of a node is stored like all other names, because it is the target of SRV records
-// and so must be in copies of the zone.
+// A node whose name is a host name with dots has a second name, in which the dots are not escaped.
+// Unlike a typed name (typed.go), it is never ambiguous, and it is the target of SRV records.
 
 // escapedDot is a dot in a Label.
-const escapedDot = "_x2e"
+const escapedDot = escapeMark + "2e"
 
-// splitDots splits a Label at its dots. It returns nil if there are none, or if a part is empty or
-// needs an escape.
+// splitDots splits an escaped name at its dots. It returns nil if there are none, or if a part is
+// empty, too long or needs an escape.
 func splitDots(label string) []string {
 	if !strings.Contains(label, escapedDot) {
 		return nil
@@ -25,48 +24,55 @@ func splitDots(label string) []string {
 	return parts
 }
 
-// hostName returns the Label of a node with real dots, if possible. Clients such as Java's reject
-// host names with underscores.
-func hostName(label string) string {
-	if parts := splitDots(label); parts != nil {
+// escapedName returns the escaped name of a node that has a label. That is the label, unless the name
+// is too long or differs from another one only in case.
+func (n *node) escapedName() string {
+	if escaped := Escape(n.name); len(escaped) > maxLabel {
+		return escaped
+	}
+	return n.label
+}
+
+// dottedNode returns the labels before "node" for an escaped name with real dots, or nil if these
+// would not be a valid host name.
+func (o *origin) dottedNode(escaped string) []string {
+	parts := splitDots(escaped)
+	if parts == nil || !o.fits(key(nodeLabel)+key(parts...)) {
+		return nil
+	}
+	return parts
+}
+
+// hostName returns the name of a node with real dots if possible, or else its label. Clients such as
+// Java's reject host names with underscores.
+func (n *node) hostName(o *origin) string {
+	if parts := o.dottedNode(n.escapedName()); parts != nil {
 		return strings.Join(parts, ".")
 	}
-	return label
+	return n.label
 }
 
-// setNode sets both names of a node. The zero Name deletes them.
-func (u *update) setNode(label string, n Name) {
-	u.names.set(key(label, nodeLabel), n)
-	if parts := splitDots(label); parts != nil {
-		u.names.set(key(nodeLabel)+key(parts...), n)
+// setNode sets both names of a node that has a label. The zero Name deletes them.
+func (u *update) setNode(n *node, to Name) {
+	u.names.set(key(n.label, nodeLabel), to)
+
+	escaped := n.escapedName()
+	if parts := u.cfg.origin.dottedNode(escaped); parts != nil {
+		u.names.set(key(nodeLabel)+key(parts...), to)
+	} else if escaped == Escape(n.name) { // otherwise the typed name belongs to another node
+		u.setTyped(key(escaped, nodeLabel), false, to)
 	}
 }
 
-// setDottedTag sets the second name of the group with the key k, if it has one. The zero Name
-// deletes it. These names have their own trees, because they are ambiguous: eu.dc.web.service
-// means the tag eu.dc only if no member of the service has dc=eu.
-func (u *update) setDottedTag(k string, n Name) {
+// dottedTagKey returns a key with real dots in its tag or in the value of its tag, while the service
+// and the key of the tag stay escaped. It returns "" if there is no such name.
+func (o *origin) dottedTagKey(k string) string {
 	start := strings.LastIndexByte(k[:len(k)-1], 0) + 1
 	parent := k[:start]
 	parts := splitDots(k[start : len(k)-1])
-	depth := strings.Count(parent, "\x00") // labels of the parent
-	switch {
-	case parts == nil, depth < 2:
-		// The label cannot be split, or it is the name of a service, which has no second form.
-	case depth == 2 && strings.HasPrefix(parent, string(serviceKey)): // TAG.SERVICE.service
-		u.dottedTags.set(parent+key(parts...), n)
-	default: // VALUE.KEY, below a service or below "tag"
-		u.dottedValues.set(parent+key(parts...), n)
+	isTag := strings.Count(parent, "\x00") >= 2 // not a node or a service
+	if parts == nil || !isTag || !o.holds(k) {
+		return ""
 	}
-}
-
-// findDottedTag returns the group with this second name. A name also exists if there are names
-// below it.
-func (z *Zone) findDottedTag(rel []byte) (n Name, exists bool) {
-	n, isTag, aboveTag := z.dottedTags.find(rel)
-	if isTag {
-		return n, true
-	}
-	n, _, exists = z.dottedValues.find(rel)
-	return n, exists || aboveTag
+	return parent + key(parts...)
 }

@@ -139,7 +139,7 @@ const maxTags = 64
 func serviceTags(s *Service) []string {
 	var labels []string
 	for _, tag := range s.Tags[:min(len(s.Tags), maxTags)] {
-		if l, ok := Label(tag); ok {
+		if l, ok := groupLabel(tag); ok {
 			labels = append(labels, l)
 		}
 	}

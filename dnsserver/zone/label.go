@@ -1,8 +1,15 @@
 package zone
 
-import "strings"
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"strings"
+)
 
-const hexDigits = "0123456789abcdef"
+const (
+	hexDigits  = "0123456789abcdef"
+	escapeMark = "_x" // two of hexDigits follow
+)
 
 // Label returns the DNS label of a node, service, tag key or tag value. Letters are lower-cased.
 // Digits, hyphens and underscores stay, and each other byte becomes _xHH in hexadecimal:
@@ -13,8 +20,33 @@ const hexDigits = "0123456789abcdef"
 // It reports false for an empty name, and for one longer than 63 bytes after escaping.
 func Label(name string) (string, bool) { return label(name, false) }
 
+// Escape is Label without a limit for the length.
+func Escape(name string) string { return escape(name, false) }
+
+// MemberLabel returns the label that a member claims in a zone. That is its Label, or "node-" and a
+// digest if the name is too long for one. It is empty for an empty name.
+func MemberLabel(name string) string {
+	escaped := Escape(name)
+	if len(escaped) <= maxLabel {
+		return escaped
+	}
+	digest := sha256.Sum256([]byte(escaped))
+	return "node-" + hex.EncodeToString(digest[:12])
+}
+
+// groupLabel returns the label of a service, tag key or tag value in the keys of a zone. If DNS can
+// carry the name as it was typed, the label may be too long for DNS. Only the typed name then leads
+// to it.
+func groupLabel(name string) (string, bool) {
+	if l, ok := Label(name); ok || len(name) >= maxName || typedLabels(name) == nil {
+		return l, ok
+	}
+	return Escape(name), true
+}
+
 // NodeLabel returns the label of a node, given the names of other nodes. If names differ only in
-// case, one node has the Label, and the others have escaped capitals.
+// case, one node has the Label, and the others have escaped capitals. Unlike MemberLabel, it reports
+// false for a name that is too long.
 func NodeLabel(name string, others []string) (string, bool) {
 	shared, ok := Label(name)
 	for _, other := range others {
@@ -34,8 +66,16 @@ func label(name string, exact bool) (string, bool) {
 	if name == "" || len(name) > maxLabel {
 		return "", false
 	}
+	if l := escape(name, exact); len(l) <= maxLabel {
+		return l, true
+	}
+	return "", false
+}
+
+// escape is label without a limit for the length.
+func escape(name string, exact bool) string {
 	if isLabel(name) {
-		return name, true
+		return name
 	}
 
 	var b strings.Builder
@@ -45,17 +85,28 @@ func label(name string, exact bool) (string, bool) {
 		case 'A' <= c && c <= 'Z' && !exact:
 			b.WriteByte(lowerByte(c))
 		case mustEscape(name, i):
-			b.WriteString("_x")
+			b.WriteString(escapeMark)
 			b.WriteByte(hexDigits[c>>4])
 			b.WriteByte(hexDigits[c&15])
 		default:
 			b.WriteByte(c)
 		}
 	}
-	if b.Len() > maxLabel {
-		return "", false
+	return b.String()
+}
+
+// unescape is the inverse of Escape, except for upper case.
+func unescape(label string) string {
+	var b strings.Builder
+	for i := 0; i < len(label); i++ {
+		c := label[i]
+		if startsWithEscape(label[i:]) {
+			c = byte(strings.IndexByte(hexDigits, label[i+2])<<4 | strings.IndexByte(hexDigits, label[i+3]))
+			i += 3
+		}
+		b.WriteByte(c)
 	}
-	return b.String(), true
+	return b.String()
 }
 
 // isLabel reports whether a name is its own label.
@@ -76,11 +127,14 @@ func mustEscape(name string, i int) bool {
 	case c == '-':
 		return i == 0 || i == len(name)-1
 	case c == '_':
-		looksLikeEscape := len(name) >= i+4 && lowerByte(name[i+1]) == 'x' && isHex(name[i+2]) && isHex(name[i+3])
-		return i == 0 || looksLikeEscape
+		return i == 0 || startsWithEscape(name[i:])
 	default:
 		return true
 	}
+}
+
+func startsWithEscape(s string) bool {
+	return len(s) >= 4 && s[0] == '_' && lowerByte(s[1]) == 'x' && isHex(s[2]) && isHex(s[3])
 }
 
 func isHex(c byte) bool { return strings.IndexByte(hexDigits, lowerByte(c)) >= 0 }

@@ -107,7 +107,7 @@ func (n *node) setHosts(cfg *settings, m *Member, ttl uint32, old *node) {
 		return // the member has no name in the zone
 	}
 	n.host.escaped = n.label
-	n.host.Name = hostName(n.label) + "." + nodeLabel + "." + cfg.origin.text
+	n.host.Name = n.hostName(cfg.origin) + "." + nodeLabel + "." + cfg.origin.text
 	if l := nsPrefix + n.label; len(l) <= maxLabel {
 		n.nsHost = &Host{Name: l + "." + cfg.origin.text, A: n.host.A, AAAA: n.host.AAAA}
 	}
@@ -138,13 +138,14 @@ func (h *Host) hasAddrs(a, aaaa []netip.Addr) bool {
 
 // newOffers groups the member's instances by the DNS label of their service, and returns one offer
 // for each label, in order. Service names that differ only in case share a label, and names that are
-// no valid label even when escaped are left out. Parts that have not changed are taken from old, the
+// too long for DNS in both forms are left out. Parts that have not changed are taken from old, the
 // previous version of the node.
 func (n *node) newOffers(cfg *settings, services []Service, old *node) []offer {
 	services = normalServices(services, n.live)
 	all := make([]labelled, 0, len(services))
 	for i := range services {
-		if l, ok := Label(services[i].Name); ok {
+		name := services[i].Name
+		if l, ok := groupLabel(name); ok && (len(l) <= maxLabel || cfg.origin.fits(key(name, serviceLabel))) {
 			all = append(all, labelled{l, &services[i]})
 		}
 	}
@@ -247,8 +248,8 @@ func (n *node) hasKey(key string) bool {
 func labelTags(tags map[string]string) []labelTag {
 	var pairs []labelTag
 	for _, k := range sortedKeys(tags) {
-		kl, ok1 := Label(k)
-		vl, ok2 := Label(tags[k])
+		kl, ok1 := groupLabel(k)
+		vl, ok2 := groupLabel(tags[k])
 		if ok1 && ok2 {
 			pairs = append(pairs, labelTag{kl, vl})
 		}

@@ -8,22 +8,17 @@ package zone
 // The server converts the outcome to a response code (responder.go), for signed zones together with
 // a proof (dnssec.go).
 func (z *Zone) lookupMissing(in *Zone, rel []byte, below bool, t Type) Result {
-	if below {
-		return Result{NoData, in, nil} // an empty non-terminal (RFC 8020)
-	}
-
 	// Some names exist without being stored: the active instances of a service, a service with several
-	// tags, and a tag with dots.
+	// tags, and typed names.
 	if r, ok := z.lookupActive(in, rel, t); ok {
 		return r
 	}
-	if base, rest := splitTags(rel); rest != nil {
-		if outcome, set := in.lookupTags(base, rest, t); outcome != NXDomain {
-			return Result{outcome, in, set}
-		}
-	}
-	if n, exists := in.findDottedTag(rel); exists {
+	n, exists := in.findUnstored(rel)
+	if n.Exists() {
 		return z.resultAt(in, n, t)
+	}
+	if below || exists {
+		return Result{NoData, in, nil} // an empty non-terminal (RFC 8020)
 	}
 
 	if z.trust == Doubtful {
@@ -33,4 +28,19 @@ func (z *Zone) lookupMissing(in *Zone, rel []byte, below bool, t Type) Result {
 		return Result{Unsure, in, nil} // it may belong to a site that this server does not know
 	}
 	return Result{NXDomain, in, nil}
+}
+
+// findUnstored returns a service with several tags, or a typed name. A name also exists if there are
+// names below it.
+func (z *Zone) findUnstored(rel []byte) (_ Name, exists bool) {
+	n, aboveTags := z.findTags(rel)
+	if n.Exists() {
+		return n, true
+	}
+	c, aboveTyped := z.findTyped(rel)
+	if c.name.Exists() {
+		return c.name, true
+	}
+	n, exists = z.findTypedTags(rel)
+	return n, exists || aboveTags || aboveTyped
 }

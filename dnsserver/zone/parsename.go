@@ -12,7 +12,7 @@ const (
 )
 
 // ParseName converts a name such as "web.service.gossip." to wire format for Lookup. The last dot
-// is optional. It accepts only letters, digits, hyphens and underscores, as all names in a zone do.
+// is optional. It accepts only letters, digits, hyphens and underscores, as all escaped names have.
 func ParseName(text string) ([]byte, error) {
 	rest := strings.TrimSuffix(text, ".")
 	if rest == "" {

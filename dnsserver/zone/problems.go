@@ -30,8 +30,8 @@ func (z *Zone) Problems() []Problem {
 	return slices.Clone(z.problems.list)
 }
 
-// findProblems visits all members. It finds the names of nodes and services that have no DNS label,
-// and those that differ from another name only in case.
+// findProblems visits all members. It finds the names of services that are too long for DNS, and
+// those of nodes and services that differ from another name only in case.
 func (z *Zone) findProblems() []Problem {
 	var found []Problem
 	add := func(member, format string, args ...any) {
@@ -61,7 +61,7 @@ func (z *Zone) findProblems() []Problem {
 			continue // all services have a label
 		}
 		for _, s := range n.services {
-			if _, ok := Label(s.Name); !ok {
+			if _, ok := n.findOffer(Escape(s.Name)); !ok {
 				add(n.name, "service name %q of node %q has no DNS label (more than %d characters once escaped): "+
 					"it is not published; give it a shorter name",
 					s.Name, n.name, maxLabel)
@@ -80,13 +80,7 @@ func (z *Zone) findProblems() []Problem {
 
 // checkLabel adds a problem if the node is not published under the label of its name.
 func (z *Zone) checkLabel(n *node, add func(member, format string, args ...any)) {
-	label, ok := Label(n.name)
-	if !ok {
-		add(n.name, "node name %q has no DNS label (more than %d characters once escaped): "+
-			"it has no name in %s and no SRV records; give it a shorter name",
-			n.name, maxLabel, z.Origin())
-		return
-	}
+	label := MemberLabel(n.name)
 	if n.label == label {
 		return
 	}

@@ -66,10 +66,8 @@ func TestNamesWithoutLabel(t *testing.T) {
 	if got := lines(lookup(t, z, "web.service.gossip", zone.TypeA)); !slices.Equal(got, []string{"0 A 10.0.0.1"}) {
 		t.Errorf("A: got %q", got)
 	}
-	if got := lookup(t, z, "web.service.gossip", zone.TypeSRV); got.Outcome != zone.NoData {
-		t.Errorf("SRV: got %v", got)
-	}
-	if p := z.Problems(); len(p) != 2 || !strings.HasPrefix(p[0].Text, "node name") || !strings.HasPrefix(p[1].Text, "service name") {
+	checkAnswers(t, z, map[string]string{"web.service.gossip SRV": "0 SRV 0 256 80 " + zone.MemberLabel(long) + ".node.gossip."})
+	if p := z.Problems(); len(p) != 1 || !strings.HasPrefix(p[0].Text, "service name") {
 		t.Errorf("problems %v", p)
 	}
 	if z = z.Update([]zone.Change{{Name: long}}); len(z.Problems()) != 0 || lookup(t, z, "web.service.gossip", zone.TypeA).Outcome != zone.NXDomain {

@@ -149,8 +149,8 @@ func TestPTRRecordsFollowTheirMembers(t *testing.T) {
 	cfg := zone.Config{Self: "self", Reverse: []netip.Prefix{
 		netip.MustParsePrefix("10.0.0.0/8"), netip.MustParsePrefix("192.0.2.1/32"),
 	}}
-	nameless := live(strings.Repeat("n", 64), "10.0.0.2")
-	z := configured(t, cfg, live("gone", "10.0.0.1"), nameless, live("single", "192.0.2.1"))
+	named, nameless := live(strings.Repeat("n", 63), "10.0.0.4"), live(strings.Repeat("N", 63), "10.0.0.2")
+	z := configured(t, cfg, live("gone", "10.0.0.1"), named, nameless, live("single", "192.0.2.1"))
 
 	// The new primary changes each reverse zone.
 	z = z.Update([]zone.Change{{Name: "gone"}, {Name: "self", Member: live("self", "10.0.0.3")}})

@@ -5,6 +5,7 @@ import (
 	"iter"
 	"maps"
 	"slices"
+	"strings"
 )
 
 // With WithSites, a zone also has these names. They are computed for each query; see Delegations.
@@ -20,7 +21,7 @@ type Sites struct {
 	// Zones are by the name of the site. They come from NewSite. The answers of one that is Doubtful are
 	// marked as stale.
 	Zones map[string]*Zone
-	// Routes are by the Label of a service.
+	// Routes are by the name of a service after Escape.
 	Routes map[string]Route
 	Others Route // of the services without one
 	// Unknown means that there may be sites and routes that the zone lacks. Their names are Unsure.
@@ -170,8 +171,9 @@ func (z *Zone) routeQuery(site *Zone, rel []byte) (*Zone, []byte) {
 	}
 
 	// The name is SERVICE, or _SERVICE._tcp as in RFC 2782.
+	name = z.escapeQuery(site, name)
 	service, rest := cutLabel(name)
-	if protocol := string(service); protocol == tcpLabel || protocol == udpLabel {
+	if isProtocolLabel(service) {
 		service, rest = cutLabel(rest)
 		service = bytes.TrimPrefix(service, []byte("_"))
 	}
@@ -184,6 +186,31 @@ func (z *Zone) routeQuery(site *Zone, rel []byte) (*Zone, []byte) {
 		site = z.servingSite(service)
 	}
 	return site, slices.Concat(serviceKey, name)
+}
+
+func isProtocolLabel(label []byte) bool {
+	return string(label) == tcpLabel || string(label) == udpLabel
+}
+
+// escapeQuery returns the key of SERVICE or _SERVICE._tcp with the escaped name of the service, if
+// the key has its typed name. A route needs the escaped name before it is known which site answers.
+func (z *Zone) escapeQuery(site *Zone, name []byte) []byte {
+	typed := strings.TrimSuffix(text(string(name), ""), ".")
+	prefix := "" // what precedes the service in the key
+	if protocol, _ := cutLabel(name); isProtocolLabel(protocol) {
+		prefix = string(protocol) + "\x00_"
+		typed = strings.TrimPrefix(strings.TrimSuffix(typed, "."+string(protocol)), "_")
+	}
+
+	isService := func(label string) bool {
+		_, routed := z.sites.Routes[label]
+		_, stored := site.names.get([]byte(key(label, serviceLabel)))
+		return routed || stored
+	}
+	if escaped := Escape(typed); escaped != typed && !isService(typed) && isService(escaped) {
+		return []byte(prefix + escaped + "\x00")
+	}
+	return name
 }
 
 // servingSite returns the zone of the site to which the failover route of a service leads.

@@ -25,7 +25,7 @@ func (u *update) applyStateChange(old *node, m *Member) bool {
 	// Take all instances of the affected services, also those that have not changed.
 	var services []Service
 	for i := range m.Services {
-		if l, _ := Label(m.Services[i].Name); labels[l] {
+		if l, _ := groupLabel(m.Services[i].Name); labels[l] {
 			services = append(services, m.Services[i])
 		}
 	}
@@ -46,7 +46,7 @@ func (u *update) applyStateChange(old *node, m *Member) bool {
 		changed = true
 
 		// Update each group that has the service, and its name for DNS-SD.
-		u.offerGroups(&n, o, func(k string, p *entry) bool {
+		n.offerGroups(o, func(k string, p *entry) bool {
 			changesOf(u.groups, k).set(n.name, p)
 			return true
 		})
@@ -60,15 +60,14 @@ func (u *update) applyStateChange(old *node, m *Member) bool {
 	if changed {
 		u.changed = true
 		u.members.set(n.name, &n)
-		u.setNode(n.label, Name{shapeNode, &n})
+		u.setNode(&n, Name{shapeNode, &n})
 	}
 	return true
 }
 
 // hasLabelConflict reports whether another member claims the label of a node.
 func (u *update) hasLabelConflict(n *node) bool {
-	label, _ := Label(n.name)
-	return len(u.labelConflicts[label]) > 0
+	return len(u.labelConflicts[MemberLabel(n.name)]) > 0
 }
 
 // changedServiceLabels compares two versions of a member's services, and returns the DNS labels of
@@ -87,7 +86,7 @@ func changedServiceLabels(old []*Service, now []Service) (labels map[string]bool
 			continue
 		}
 
-		l, ok := Label(a.Name)
+		l, ok := groupLabel(a.Name)
 		if !ok || !sameNamesAndTarget(a, b) {
 			return nil, false
 		}

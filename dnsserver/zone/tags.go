@@ -2,6 +2,7 @@ package zone
 
 import (
 	"bytes"
+	"iter"
 	"slices"
 )
 
@@ -20,11 +21,16 @@ func splitTags(rel []byte) (base, rest []byte) {
 	return rel[:end], rel[end:]
 }
 
-// lookupTags answers for a service with several member tags, which must all match. base is the key
-// of the service. rest has the labels KEY, VALUE, KEY, VALUE and so on, each followed by a zero
-// octet. If the last KEY has no VALUE, the name has no records, but exists if a matching member has
-// that key. The cost is that of the smallest group of the service with one of the tags.
-func (z *Zone) lookupTags(base, rest []byte, t Type) (Outcome, *RRset) {
+// findTags returns the name of a service with several member tags, which must all match. After the
+// service, its key has the labels KEY, VALUE, KEY, VALUE and so on. If the last KEY has no VALUE, the
+// name has no records, but exists if a matching member has that key. The cost is that of the smallest
+// group of the service with one of the tags.
+func (z *Zone) findTags(rel []byte) (_ Name, exists bool) {
+	base, rest := splitTags(rel)
+	if rest == nil {
+		return Name{}, false
+	}
+
 	// Find the stored group of the service with each single tag.
 	var groups []*group
 	var policy *policy
@@ -41,7 +47,7 @@ func (z *Zone) lookupTags(base, rest []byte, t Type) (Outcome, *RRset) {
 		n, ok := z.names.get(k)
 		g, isGroup := n.source.(*group)
 		if !ok || !isGroup || n.shape != shapeService {
-			return NXDomain, nil
+			return Name{}, false
 		}
 		policy = g.policy
 		if !slices.Contains(groups, g) {
@@ -52,33 +58,41 @@ func (z *Zone) lookupTags(base, rest []byte, t Type) (Outcome, *RRset) {
 
 	match := intersection(groups)
 	if len(match) == 0 {
-		return NXDomain, nil
+		return Name{}, false
 	}
 	if keyWithoutValue == nil {
-		return z.answerFromMembers(match, policy, t)
+		return Name{shapeService, temporaryGroup(match, policy)}, true
 	}
 
 	for _, p := range match {
 		if n, _ := z.members.get([]byte(p.member)); n.hasKey(string(keyWithoutValue)) {
-			return NoData, nil
+			return Name{}, true
 		}
 	}
-	return NXDomain, nil
+	return Name{}, false
 }
 
-// answerFromMembers answers for a service from a temporary group of the members in match.
-func (z *Zone) answerFromMembers(match []*entry, policy *policy, t Type) (Outcome, *RRset) {
+// mayCombineTags reports whether findTags may have records for a key. The result depends only on
+// whether one stored name above the key exists, which Diff relies on.
+func (z *Zone) mayCombineTags(rel []byte) bool {
+	base, rest := splitTags(rel)
+	if rest == nil || bytes.Count(rest, []byte{0})%2 != 0 {
+		return false
+	}
+	labels := bytes.SplitAfterN(rest, []byte{0}, 3)
+	_, hasFirstTag := z.names.get(slices.Concat(base, labels[0], labels[1]))
+	return hasFirstTag
+}
+
+// temporaryGroup returns a group of the members in match, for one answer.
+func temporaryGroup(match []*entry, policy *policy) *group {
 	members := make(groupChanges, 0, len(match))
 	for _, p := range match {
 		members.set(p.member, p)
 	}
 	g := &group{policy: policy}
 	g.edit(nil, members.final())
-	n := Name{shapeService, g}
-	if set := n.answer(t); set != nil {
-		return Success, set
-	}
-	return z.withoutRecords(n, t), nil
+	return g
 }
 
 // intersection returns the entries that are in all groups, ordered by member. There must be at
@@ -102,18 +116,17 @@ func intersection(groups []*group) []*entry {
 	return match
 }
 
-// groupsOf yields the keys of a node's groups: services, services with one tag of the service or of
-// the member, tags, and addresses of services. It skips names that are too long.
-// The names with tags are tested in lookup_test.go.
-func (u *update) groupsOf(n *node) func(yield func(string, *entry) bool) {
+// groups yields the keys of a node's groups: services, services with one tag of the service or of
+// the member, tags, and addresses of services.
+func (n *node) groups() iter.Seq2[string, *entry] {
 	return func(yield func(string, *entry) bool) {
 		for _, o := range n.offers {
-			if !u.offerGroups(n, o, yield) {
+			if !n.offerGroups(o, yield) {
 				return
 			}
 		}
 		for _, p := range n.tagLabels {
-			if k := key(p.value, p.key, tagLabel); u.cfg.origin.fits(k) && !yield(k, n.tagEntry) {
+			if !yield(key(p.value, p.key, tagLabel), n.tagEntry) {
 				return
 			}
 		}
@@ -126,19 +139,19 @@ func (u *update) groupsOf(n *node) func(yield func(string, *entry) bool) {
 	}
 }
 
-// offerGroups is groupsOf for one service. It reports false if yield does.
-func (u *update) offerGroups(n *node, o offer, yield func(string, *entry) bool) bool {
+// offerGroups is groups for one service. It reports false if yield does.
+func (n *node) offerGroups(o offer, yield func(string, *entry) bool) bool {
 	service := key(o.label, serviceLabel)
 	if !yield(service, o.entry) {
 		return false
 	}
 	for _, t := range o.tagged {
-		if k := service + key(t.label); u.cfg.origin.fits(k) && !yield(k, t.entry) {
+		if !yield(service+key(t.label), t.entry) {
 			return false
 		}
 	}
 	for _, p := range n.tagLabels {
-		if k := service + key(p.value, p.key); u.cfg.origin.fits(k) && !yield(k, o.entry) {
+		if !yield(service+key(p.value, p.key), o.entry) {
 			return false
 		}
 	}

@@ -65,29 +65,35 @@ func (t tree[V]) get(key []byte) (value V, ok bool) {
 // find returns the value of a key, and whether the key exists. prefix reports whether any key of the
 // tree begins with it, the key itself included.
 func (t tree[V]) find(key []byte) (value V, ok, prefix bool) {
-	if len(t.leaves) == 0 {
-		return value, false, false
-	}
-
-	// Find the first item that is not before the key. It may start the next leaf.
-	i := findLeaf(t.leaves, key)
-	at := findItem(t.leaves[i], key)
-	if at == len(t.leaves[i]) {
-		i++
-		at = 0
-		if i == len(t.leaves) {
-			return value, false, false
-		}
-	}
-
-	it := &t.leaves[i][at]
-	if len(it.key) < len(key) || it.key[:len(key)] != string(key) {
+	it := t.ceiling(key)
+	if it == nil || !hasPrefix(it.key, key) {
 		return value, false, false
 	}
 	if len(it.key) == len(key) {
 		return it.value, true, true
 	}
 	return value, false, true
+}
+
+// ceiling returns the first item that is not before the key, or nil.
+func (t tree[V]) ceiling(key []byte) *item[V] {
+	if len(t.leaves) == 0 {
+		return nil
+	}
+
+	i := findLeaf(t.leaves, key)
+	if at := findItem(t.leaves[i], key); at < len(t.leaves[i]) {
+		return &t.leaves[i][at]
+	}
+	if i+1 < len(t.leaves) {
+		return &t.leaves[i+1][0]
+	}
+	return nil
+}
+
+// hasPrefix is strings.HasPrefix without a copy of the prefix.
+func hasPrefix(key string, prefix []byte) bool {
+	return len(key) >= len(prefix) && key[:len(prefix)] == string(prefix)
 }
 
 func (t tree[V]) all() iter.Seq2[string, V] {

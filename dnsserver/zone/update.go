@@ -16,8 +16,7 @@ func (z *Zone) Update(changes []Change) *Zone {
 		cfg:            z.cfg,
 		members:        z.members.edit(),
 		names:          z.names.edit(),
-		dottedTags:     z.dottedTags.edit(),
-		dottedValues:   z.dottedValues.edit(),
+		typed:          z.typed.edit(),
 		servers:        z.servers.edit(),
 		labelConflicts: z.labelConflicts,
 		services:       make(map[string]*Service),
@@ -47,8 +46,7 @@ func (z *Zone) Update(changes []Change) *Zone {
 	}
 	next.members, _ = u.members.done()
 	next.names, _ = u.names.done()
-	next.dottedTags, _ = u.dottedTags.done()
-	next.dottedValues, _ = u.dottedValues.done()
+	next.typed, _ = u.typed.done()
 	next.servers, _ = u.servers.done()
 
 	hosts := next.nameServers()
@@ -65,8 +63,7 @@ type update struct {
 	cfg               *settings
 	members           *treeEdit[*node]
 	names             *treeEdit[Name]
-	dottedTags        *treeEdit[Name]
-	dottedValues      *treeEdit[Name]
+	typed             *treeEdit[claim]
 	servers           *treeEdit[*Host]
 	labelConflicts    map[string][]*node
 	ownLabelConflicts bool                      // labelConflicts was copied and may be modified
@@ -95,8 +92,8 @@ func (u *update) change(c Change) {
 	u.changed = true
 	u.renamed = true
 
-	label, ok := Label(c.Name)
-	if !ok {
+	label := MemberLabel(c.Name)
+	if label == "" {
 		// The member gets no name of its own, but it is still in the groups of its services.
 		u.replace(old, u.buildNode(c, "", old))
 		return
@@ -144,7 +141,17 @@ func (u *update) change(c Change) {
 
 // compareClaimants orders the members that claim a label. Their status does not count: a failure
 // must not give a member's name to another.
-func compareClaimants(a, b *node) int { return compareSpellings(a.name, b.name) }
+func compareClaimants(a, b *node) int {
+	// A member whose name is the digest of another one keeps that name.
+	hasDigest := func(n *node) bool { return len(Escape(n.name)) > maxLabel }
+	switch {
+	case hasDigest(a) == hasDigest(b):
+		return compareSpellings(a.name, b.name)
+	case hasDigest(a):
+		return 1
+	}
+	return -1
+}
 
 // compareSpellings orders names that differ only in case: all lower case first, then by bytes.
 func compareSpellings(a, b string) int {
@@ -251,10 +258,10 @@ func (u *update) unlink(n *node) {
 	u.members.delete(n.name)
 	u.servers.delete(n.name)
 	if n.label != "" {
-		u.setNode(n.label, Name{})
+		u.setNode(n, Name{})
 		u.names.delete(key(nsPrefix + n.label))
 	}
-	for k := range u.groupsOf(n) {
+	for k := range n.groups() {
 		changesOf(u.groups, k).set(n.name, nil)
 	}
 	for _, o := range n.offers {
@@ -271,7 +278,7 @@ func (u *update) unlink(n *node) {
 func (u *update) link(n *node) {
 	u.members.set(n.name, n)
 	if n.label != "" {
-		u.setNode(n.label, Name{shapeNode, n})
+		u.setNode(n, Name{shapeNode, n})
 	}
 
 	// Each live name server gets the name ns-NODE. This agent always gets it, because the SOA record
@@ -285,7 +292,7 @@ func (u *update) link(n *node) {
 	}
 
 	// Add the node to the groups of its services and tags, to DNS-SD, and to the reverse zones.
-	for k, p := range u.groupsOf(n) {
+	for k, p := range n.groups() {
 		changesOf(u.groups, k).set(n.name, p)
 	}
 	for _, o := range n.offers {
@@ -369,15 +376,15 @@ func (u *update) finishGroups() {
 		u.setGroup(k, shapeService, g)
 
 		// The other forms begin with _SERVICE.
-		if len(label) == maxLabel {
-			continue // no room for the underscore
-		}
 		if tag != "" {
 			u.setRFC2782(label, strings.TrimSuffix(tag, "\x00"), g)
 			continue
 		}
 		u.setGroup(key("_"+label, tcpLabel, serviceLabel), shapeRFC2782, g)
 		u.setGroup(key("_"+label, udpLabel, serviceLabel), shapeRFC2782, g)
+		if len(label) >= maxLabel {
+			continue // the records of DNS-SD have the escaped name, which has no room for the underscore
+		}
 		u.setGroup(key("_"+label, tcpLabel), shapeBrowse, g)
 		if g.hasInstances() {
 			services.set(label, true)
@@ -394,12 +401,10 @@ func (u *update) finishGroups() {
 
 // setRFC2782 sets the name _SERVICE._TAG.service, if the tag can have one.
 func (u *update) setRFC2782(label, tag string, g *group) {
-	k := key("_"+label, "_"+tag, serviceLabel)
 	isProtocol := tag == "tcp" || tag == "udp"   // _tcp and _udp are the service with all tags
 	isMemberTag := strings.Contains(tag, "\x00") // two labels: KEY and VALUE
-	fits := len(tag) < maxLabel && u.cfg.origin.fits(k)
-	if !isProtocol && !isMemberTag && fits {
-		u.setGroup(k, shapeRFC2782, g)
+	if !isProtocol && !isMemberTag {
+		u.setGroup(key("_"+label, "_"+tag, serviceLabel), shapeRFC2782, g)
 	}
 }
 
@@ -410,7 +415,7 @@ func (u *update) setGroup(key string, shape shape, g *group) {
 		n = Name{shape, g}
 	}
 	u.names.set(key, n)
-	u.setDottedTag(key, n)
+	u.setTyped(key, shape == shapeRFC2782 || shape == shapeBrowse, n)
 }
 
 // finishReverse returns the reverse zones after the update. A zone gets a new generation only if its

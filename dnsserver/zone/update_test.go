@@ -79,7 +79,7 @@ func TestUpdateEqualsRebuild(t *testing.T) {
 	t.Parallel()
 	rng := rand.New(rand.NewPCG(1, 2))
 	pick := func(from ...string) string { return from[rng.IntN(len(from))] }
-	names := []string{"a", "A", "b", "B", "c.d", "C.d", "e", strings.Repeat("l", 70), "n1", "n2", "n3", "web1"}
+	names := []string{"a", "A", "b", "B", "c.d", "C.d", "e", strings.Repeat("l", 70), cloudName, strings.ToUpper(cloudName), "f=g", "n1", "n2", "n3", "web1"}
 	random := func(name string) *zone.Member {
 		m := &zone.Member{Name: name, Addrs: addrs(fmt.Sprintf("10.0.0.%d", rng.IntN(6)), fmt.Sprintf("10.0.1.%d", rng.IntN(200))), Live: rng.IntN(4) > 0,
 			Down: rng.IntN(6) == 0, Stale: rng.IntN(6) == 0, Nameserver: rng.IntN(3) == 0, Tags: map[string]string{}}
@@ -87,7 +87,7 @@ func TestUpdateEqualsRebuild(t *testing.T) {
 			m.Tags[pick("dc", "DC", "v")] = pick("1", "2", "x", "X", "", "1.2")
 		}
 		for range rng.IntN(3) {
-			s := zone.Service{Name: pick("web", "Web", "api"), Port: uint16(rng.IntN(3)), Weight: uint16(rng.IntN(3)),
+			s := zone.Service{Name: pick("web", "Web", "api", "v1.web"), Port: uint16(rng.IntN(3)), Weight: uint16(rng.IntN(3)),
 				Drain: rng.IntN(4) == 0, Critical: rng.IntN(4) == 0, KeepCritical: rng.IntN(2) == 0, Flapping: rng.IntN(4) == 0,
 				Late: rng.IntN(2) == 0, Busy: rng.IntN(2) == 0,
 				Tags: []string{pick("v1", "V1", "tcp"), pick("dc", "v2", "1.dc", "1.2.v")}}
@@ -255,6 +255,10 @@ func TestNodeLabel(t *testing.T) {
 			t.Errorf("%s: got %q, want %q", tt.name, got, tt.want)
 		}
 	}
+	// The rings of twemproxy depend on these labels, and must be equal in all versions.
+	if got, ok := zone.NodeLabel(cloudName, nil); ok {
+		t.Errorf("a long name: got %q", got)
+	}
 	if got, _ := zone.NodeLabel("Web-1", []string{"Web-1"}); got != "web-1" {
 		t.Errorf("alone: got %q", got)
 	}
@@ -374,7 +378,7 @@ func TestUpdatesThatDependOnEarlierOnes(t *testing.T) {
 	leaving.Live, down.Down = false, true
 	leaving.Addrs, leaving.Tags = nil, map[string]string{"dc": "eu"}
 	down.Tags = leaving.Tags
-	nameless := strings.Repeat("n", 64)
+	long := strings.Repeat("n", 64)
 
 	for name, history := range map[string][][]*zone.Member{
 		"an instance becomes like another": {
@@ -382,8 +386,8 @@ func TestUpdatesThatDependOnEarlierOnes(t *testing.T) {
 		},
 		"a leaving member goes down":     {{leaving}, {down}},
 		"two tags exchange their states": {{a(v1, drained(v2))}, {a(drained(v1), v2)}},
-		"a member without a label fails a check": {
-			{live(nameless, "10.0.0.1", web)}, {live(nameless, "10.0.0.1", critical)},
+		"a member with a long name fails a check": {
+			{live(long, "10.0.0.1", web)}, {live(long, "10.0.0.1", critical)},
 		},
 		"it fails a check before it loses its label": {{capital(web)}, {capital(critical)}, {a()}},
 		"a member loses its label":                   {{capital(elsewhere)}, {a()}},

@@ -19,6 +19,9 @@
 //	ns-NODE                        A, AAAA         the members that serve this zone
 //	status                         TXT             provided by the server
 //
+// Nodes, services and tags appear with their Label, and also as they were typed: env=prod.api.v2.service
+// is env_x3dprod.api_x2ev2.service, unless an escaped name has the same form.
+//
 // Reverse zones (Reverse) hold PTR records to NODE.node. WithSites adds the names of other sites.
 //
 // A name without records exists if there are names below it (an empty non-terminal, RFC 8020). The
@@ -45,15 +48,14 @@ type Zone struct {
 	cfg     *settings
 	origin  *origin
 	serial  uint32
-	names   tree[Name] // by key relative to the origin
+	names   tree[Name] // by key relative to the origin; see groupLabel for keys that are too long
 	soa, ns *RRset
 	ptr     *group // in a reverse zone for a single address: its members
 	trust   Trust
 
 	// Only in the main zone:
 	members        tree[*node]        // by member name
-	dottedTags     tree[Name]         // TAG.SERVICE.service with dots in TAG; see setDottedTag
-	dottedValues   tree[Name]         // the same for VALUE.KEY
+	typed          tree[claim]        // the names without escapes; see typed.go
 	servers        tree[*Host]        // the name servers, by member name
 	labelConflicts map[string][]*node // by label: other members whose names differ only in case
 	problems       *problemCache      // nil without members
@@ -81,6 +83,16 @@ func newOrigin(text string) (*origin, error) {
 // fits reports whether a key below the origin gives a name of valid length (RFC 1035 section
 // 2.3.4).
 func (o *origin) fits(key string) bool { return len(key)+len(o.key)+1 <= maxName }
+
+// holds reports whether a key below the origin gives a valid name: it fits, and so does each label.
+func (o *origin) holds(key string) bool {
+	for label := range strings.SplitSeq(key, "\x00") {
+		if len(label) > maxLabel {
+			return false
+		}
+	}
+	return o.fits(key)
+}
 
 // Origin returns the zone's name in lower case with the last dot.
 func (z *Zone) Origin() string { return z.origin.text }

@@ -74,7 +74,7 @@ func (a aliases) parse(address string) (to target, found bool) {
 		kind := relative[dot+1:]
 		switch kind {
 		case "node":
-			return target{node: true, label: strings.ReplaceAll(name, ".", "_x2e")}, true // escaped as in zone.Label
+			return target{node: true, label: escapeDots(name)}, true
 		case "service", "query":
 			lastLabel := name[strings.LastIndexByte(name, '.')+1:]
 			return target{label: lastLabel}, true
@@ -89,11 +89,19 @@ const (
 	nodeTarget    = true
 )
 
-// targetOf returns the target for a node or a service. Its label is empty if the name has none in
-// DNS.
-func targetOf(node bool, name string) target {
-	label, _ := zone.Label(name)
-	return target{node: node, label: label}
+func escapeDots(name string) string { return strings.ReplaceAll(name, ".", zone.Escape(".")) }
+
+// targets is a set of nodes and services.
+type targets map[target]bool
+
+// add adds a node or a service, with its label and as it was typed.
+func (t targets) add(node bool, name string) {
+	label := zone.Escape(name)
+	if node {
+		label = zone.MemberLabel(name)
+	}
+	t[target{node: node, label: label}] = true
+	t[target{node: node, label: escapeDots(strings.ToLower(name))}] = true
 }
 
 // subtract returns the counts of instances without the aliases that lead to no address. dangling
@@ -117,15 +125,15 @@ func (a aliases) subtract(counted tally, snap *view.Snapshot) (_ tally, dangling
 	}
 
 	// Find the names that have an address without any alias.
-	exported := map[target]bool{}
+	exported := targets{}
 	for name, c := range counts {
 		if c.usable > 0 {
-			exported[targetOf(serviceTarget, name)] = true
+			exported.add(serviceTarget, name)
 		}
 	}
 	if slices.ContainsFunc(unresolved, func(one alias) bool { return one.target.node }) {
 		for _, m := range snap.Nodes() {
-			exported[targetOf(nodeTarget, m.Name)] = true
+			exported.add(nodeTarget, m.Name)
 		}
 	}
 
@@ -136,7 +144,7 @@ func (a aliases) subtract(counted tally, snap *view.Snapshot) (_ tally, dangling
 		for _, one := range unresolved {
 			if exported[one.target] {
 				addUsable(one.service, 1)
-				exported[targetOf(serviceTarget, one.service)] = true
+				exported.add(serviceTarget, one.service)
 			} else {
 				remaining = append(remaining, one)
 			}

@@ -53,13 +53,13 @@ func TestSites(t *testing.T) {
 	p.sees("Failover All other services fail over to the nearest site")
 	p.until(`!document.body.innerText.includes('is in us')`)
 	p.click("Overview")
-	p.sees("Service web is down, and 4 more problems", "Service web has failed over to us", "the clients of web get the instances in us",
-		"every user of this host can", malicious+`" has no DNS label`, "the link has no token")
+	p.sees("Service web is down, and 3 more problems", "Service web has failed over to us", "the clients of web get the instances in us",
+		"every user of this host can", "the link has no token")
 	eu.put(t, "agent/check/pass/service:web", "")
 	p.sees("All 2 members are alive, all services are available")
 
 	us.stop()
-	p.sees("Site us is stale, and 4 more problems", "A failover rule has a problem", "gateway "+malicious)
+	p.sees("Site us is stale, and 3 more problems", "A failover rule has a problem", "gateway "+malicious)
 	p.shot("sites-overview")
 	p.click("Site us is stale")
 	p.sees("us stale", "Copy from ", "Instances 1", us.host+":7373: ")

@@ -2,6 +2,7 @@ package dnsbridge
 
 import (
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/gossip/gossip/agent/guard"
@@ -72,8 +73,11 @@ func (r *removals) left(labels []string) map[string]bool {
 		if m.Status != view.StatusLeft && m.Status != view.StatusLeaving {
 			continue
 		}
-		if l, ok := zone.Label(m.Name); ok && asked[l] {
-			left[l] = true
+		// A node with escapes in its label is also published as it was typed.
+		for _, l := range []string{zone.MemberLabel(m.Name), strings.ToLower(m.Name)} {
+			if asked[l] {
+				left[l] = true
+			}
 		}
 	}
 	return left

@@ -50,8 +50,8 @@ func TestRemovals(t *testing.T) {
 		}},
 		"members that left may go": {limit: 5 * time.Minute, left: []string{"N00", "n01", "n02", "n03", "n04"}, steps: []step{{0, some(0, 10), 10, ""}}},
 		"members with long and typed names that left may go": {
-			limit: 5 * time.Minute, left: []string{cloudName, "A=b"},
-			steps: []step{{0, []string{"a=b", "a_x3db"}, 2, ""}, {0, []string{cloudLabel, "a_x3db"}, 2, ""}},
+			limit: 5 * time.Minute, left: []string{cloudName, "A_x64"},
+			steps: []step{{0, []string{"a_x5fx64", "a_x64"}, 2, ""}, {0, []string{"a_x5fx64", cloudLabel}, 2, ""}},
 		},
 		"all of one may go":       {limit: 5 * time.Minute, steps: []step{{0, some(0, 1), 1, ""}}},
 		"both of two may not":     {limit: 5 * time.Minute, steps: []step{{0, some(0, 2), 2, "2 of 2"}}},

@@ -43,10 +43,12 @@ func memberAddr(snap *view.Snapshot, label, host string) ([]netip.Addr, error) {
 	if m, ok := snap.Member(label); ok && m.Status != view.StatusLeft {
 		return []netip.Addr{m.Addr}, nil
 	}
-	label = strings.ReplaceAll(label, ".", "_x2e") // see zone.Label
-	for _, m := range snap.Members {
-		if l, _ := zone.Label(m.Name); l == label && m.Status != view.StatusLeft {
-			return []netip.Addr{m.Addr}, nil
+	// As in the zone, an escaped name comes before a typed one.
+	for _, want := range []string{strings.ReplaceAll(label, ".", zone.Escape(".")), zone.MemberLabel(label)} {
+		for _, m := range snap.Members {
+			if zone.MemberLabel(m.Name) == want && m.Status != view.StatusLeft {
+				return []netip.Addr{m.Addr}, nil
+			}
 		}
 	}
 	return nil, &net.DNSError{Err: "no such member", Name: host, IsNotFound: snap.Confidence.Distrust() == ""}

@@ -59,10 +59,8 @@ func (s *siteZones) update(state *sites.State) *zone.Sites {
 	// A route names the site that answers for a service, according to its failover rule. Unsure means
 	// that an unreachable site may have instances, so that a negative answer may be wrong.
 	addRoute := func(name string) {
-		if label, ok := zone.Label(name); ok {
-			route := state.Routes[name]
-			out.Routes[label] = zone.Route{Site: route.Site, Unsure: route.Unsure}
-		}
+		route := state.Routes[name]
+		out.Routes[zone.Escape(name)] = zone.Route{Site: route.Site, Unsure: route.Unsure}
 	}
 	for name := range state.Routes {
 		addRoute(name)

@@ -134,7 +134,7 @@ export function member(name) {
       ['Round trip', rtt || (name === state.node ? 'this agent' : 'not measured yet')],
       ['Agent', `${serf ? 'Serf' : `gossip ${version}`.trim()}, protocol ${protocol}`],
       zone && ['DNS name', dnsLabel(name)
-        ? el('span.mono', null, `${dnsLabel(name)}.node.${zone.replace(/\.$/, '')}`) : 'none, because the name is too long'],
+        ? el('span.mono', null, `${dnsLabel(name)}.node.${zone.replace(/\.$/, '')}`) : 'generated, because the name is too long'],
       ['Tags', texts.length ? texts.map(text => el('span.tag', null, text)) : 'none'],
     ].filter(Boolean).map(([label, value]) => el('div', null, el('dt', null, label), el('dd', null, value)));
   }
