@@ -3,7 +3,9 @@
 package main
 
 import (
+	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 )
 
@@ -34,4 +36,39 @@ func TestPrometheusFindsAllInstances(t *testing.T) {
 	dir := t.TempDir()
 	writeMembers(t, filepath.Join(dir, "members.json"), 600, "")
 	inNamespaces(t, dir, prometheusScript)
+}
+
+// dnsmasqScript prints the second answer for a service that is down, which may come from the cache.
+const dnsmasqScript = `
+gossip dns serve -members-file members.json >dns.log 2>&1 &
+gossip dns snippet -dns-addr 127.0.0.1:8600 -dns-zone gossip dnsmasq >snippet.conf
+(` + runDnsmasq + ` $FLAGS) >resolver.log 2>&1 &
+tries=0
+until dig @127.0.0.1 +short +tries=1 +time=1 a.node.gossip | grep -qx 10.0.0.1; do
+	tries=$((tries + 1))
+	if [ $tries -gt 300 ]; then cat dns.log resolver.log; exit 1; fi
+	sleep 0.1
+done
+dig @127.0.0.1 down.service.gossip >/dev/null
+dig @127.0.0.1 down.service.gossip
+`
+
+// c-ares needs the TXT record of an empty answer. The manual says when dnsmasq passes it on.
+func TestDnsmasqPassesOnThatAServiceIsDown(t *testing.T) {
+	needNamespaces(t, "dig", "dnsmasq")
+	const members = `{"members": [{"name": "a", "addr": "10.0.0.1:7946", "tags": {"svc:down": "80,drain"}, "status": "alive"}]}`
+	for flags, want := range map[string]bool{
+		"":                                 true,
+		"--min-cache-ttl=60":               false,
+		"--min-cache-ttl=60 --no-negcache": true,
+	} {
+		dir := t.TempDir()
+		if err := os.WriteFile(filepath.Join(dir, "members.json"), []byte(members), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		out := inNamespaces(t, dir, dnsmasqScript, "FLAGS="+flags)
+		if got := strings.Contains(out, `"no available instance"`); got != want {
+			t.Errorf("with %q, the answer has the TXT record: %t\n%s", flags, got, out)
+		}
+	}
 }
