@@ -38,7 +38,8 @@ func TestPrometheusFindsAllInstances(t *testing.T) {
 	inNamespaces(t, dir, prometheusScript)
 }
 
-// dnsmasqScript prints the second answer for a service that is down, which may come from the cache.
+// dnsmasqScript asks for a service that is down, and for one that is down only for IPv6. It prints the
+// second answers, which may come from the cache.
 const dnsmasqScript = `
 gossip dns serve -members-file members.json >dns.log 2>&1 &
 gossip dns snippet -dns-addr 127.0.0.1:8600 -dns-zone gossip dnsmasq >snippet.conf
@@ -49,26 +50,30 @@ until dig @127.0.0.1 +short +tries=1 +time=1 a.node.gossip | grep -qx 10.0.0.1; 
 	if [ $tries -gt 300 ]; then cat dns.log resolver.log; exit 1; fi
 	sleep 0.1
 done
-dig @127.0.0.1 down.service.gossip >/dev/null
-dig @127.0.0.1 down.service.gossip
+for question in 'down.service.gossip A' 'half.service.gossip AAAA'; do
+	dig @127.0.0.1 $question >/dev/null
+	dig @127.0.0.1 $question
+done
 `
 
 // c-ares needs the TXT record of an empty answer. The manual says when dnsmasq passes it on.
 func TestDnsmasqPassesOnThatAServiceIsDown(t *testing.T) {
 	needNamespaces(t, "dig", "dnsmasq")
-	const members = `{"members": [{"name": "a", "addr": "10.0.0.1:7946", "tags": {"svc:down": "80,drain"}, "status": "alive"}]}`
-	for flags, want := range map[string]bool{
-		"":                                 true,
-		"--min-cache-ttl=60":               false,
-		"--min-cache-ttl=60 --no-negcache": true,
+	const members = `{"members": [
+		{"name": "a", "addr": "10.0.0.1:7946", "tags": {"svc:down": "80,drain", "svc:half": "80"}, "status": "alive"},
+		{"name": "b", "addr": "[fd00::2]:7946", "tags": {"svc:half": "80,drain"}, "status": "alive"}]}`
+	for flags, want := range map[string]int{
+		"":                                 2,
+		"--min-cache-ttl=60":               0,
+		"--min-cache-ttl=60 --no-negcache": 2,
 	} {
 		dir := t.TempDir()
 		if err := os.WriteFile(filepath.Join(dir, "members.json"), []byte(members), 0o600); err != nil {
 			t.Fatal(err)
 		}
 		out := inNamespaces(t, dir, dnsmasqScript, "FLAGS="+flags)
-		if got := strings.Contains(out, `"no available instance"`); got != want {
-			t.Errorf("with %q, the answer has the TXT record: %t\n%s", flags, got, out)
+		if got := strings.Count(out, `"no available instance"`); got != want {
+			t.Errorf("with %q, %d answers have the TXT record, want %d\n%s", flags, got, want, out)
 		}
 	}
 }
