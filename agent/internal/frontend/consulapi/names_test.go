@@ -1,0 +1,90 @@
+package consulapi
+
+import (
+	"fmt"
+	"net/http"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/gossip/gossip/agent/internal/view"
+)
+
+func TestListOfServicesHasOnlyValidNames(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	f.member("n2", view.StatusAlive, map[string]string{"role": "web,db"})
+	f.member("n3", view.StatusAlive, map[string]string{"role": "Order_api", "svc:a b": "80"})
+
+	if got, want := f.get("catalog/services").body, `{"Order_api":[]}`; got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+	for _, path := range []string{"health/service/web,db", "catalog/service/web,db", "catalog/node/n2"} {
+		if got := f.get(path).body; !strings.Contains(got, `"web,db"`) {
+			t.Errorf("%s: got %s", path, got)
+		}
+	}
+}
+
+func TestSlashesInKeys(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	for _, s := range []struct {
+		method, path, body string
+		code               int
+		want               string
+	}{
+		{"PUT", "kv/app/a", "plain", 200, "true"},
+		{"GET", "kv/app//a?raw", "", 200, "plain"},
+		{"GET", "kv//app/a?raw", "", 200, "plain"},
+		{"GET", "kv///app///a", "", 200, `"Key":"app/a"`},
+		{"GET", "kv//app//?keys&separator=/", "", 200, `["app/a"]`},
+		{"GET", "kv?recurse", "", 200, `"Key":"app/a"`},
+		{"GET", "kv//?keys", "", 200, `["app/a"]`},
+		{"GET", "kv", "", 400, "Missing key name"},
+		{"GET", "kv//", "", 404, ""},
+		{"GET", "kv/app//b", "", 404, ""},
+
+		// A key that exists as it was typed wins.
+		{"PUT", "kv/app//a", "double", 200, "true"},
+		{"PUT", "kv//app/a", "leading", 200, "true"},
+		{"GET", "kv/app//a?raw", "", 200, "double"},
+		{"GET", "kv//app/a?raw", "", 200, "leading"},
+
+		// No write or deletion reaches app/a.
+		{"DELETE", "kv/app//a", "", 200, "true"},
+		{"DELETE", "kv/app//a", "", 200, "true"},
+		{"DELETE", "kv/app//?recurse", "", 200, "true"},
+		{"DELETE", "kv//?recurse", "", 200, "true"},
+		{"DELETE", "kv?recurse", "", 405, "not allowed"},
+		{"GET", "kv/?keys", "", 200, `["app/a"]`},
+		{"GET", "kv/app/a?raw", "", 200, "plain"},
+	} {
+		if r := f.do(s.method, s.path, s.body); r.code != s.code || !strings.Contains(r.body, s.want) {
+			t.Errorf("%s %s: got %d %s, want %d with %q", s.method, s.path, r.code, r.body, s.code, s.want)
+		}
+	}
+}
+
+func TestBlockingQueryFollowsBothSpellingsOfAKey(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f := newFixture(t)
+		last := f.get("kv/app//a?raw")
+		for _, s := range []struct{ method, key, value, want string }{
+			{http.MethodPut, "app/a", "1", "1"},
+			{http.MethodPut, "app/a", "2", "2"},
+			{http.MethodPut, "app//a", "3", "3"},
+			{http.MethodDelete, "app//a", "", "2"},
+		} {
+			start := time.Now()
+			time.AfterFunc(time.Second, func() { f.do(s.method, "kv/"+s.key, s.value) })
+			r := f.get(fmt.Sprintf("kv/app//a?raw&index=%d", last.index))
+			if took := time.Since(start); r.body != s.want || r.index <= last.index || took != time.Second {
+				t.Errorf("%+v: got %q with the index %d after %d, in %v", s, r.body, r.index, last.index, took)
+			}
+			last = r
+		}
+	})
+}
