@@ -12,6 +12,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/gossip/gossip/agent/internal/registry/definition"
 	"github.com/gossip/gossip/agent/service"
 )
 
@@ -114,6 +115,9 @@ func (s *Server) services(q *query) (answer, error) {
 			}
 		}
 	}
+
+	// consul-template exits if it ranges over a name that it cannot parse, such as that of role=web,db.
+	maps.DeleteFunc(names, func(name string, _ []string) bool { return !definition.ValidName(name) })
 
 	for name, tags := range names {
 		slices.Sort(tags)

@@ -283,6 +283,9 @@ func validateHostPort(field, target string) error {
 	return nil
 }
 
+// ValidName reports whether a service can be registered with a name. Tags can publish any name.
+func ValidName(name string) bool { return validateName(name) == nil }
+
 // validateName checks the name of a service. It becomes part of DNS names and of the configuration of
 // load balancers.
 func validateName(name string) error {
