@@ -32,25 +32,25 @@ func (s *Server) kvGet(q *query) (answer, error) {
 	}
 
 	isList := recurse || keys
-	watched, err := q.backend.KVIndex(q.arg, isList)
+	watched, err := q.spellings(isList)
 	if err != nil {
 		return answer{}, err
 	}
-	index, err := q.block(subject{index: watched.Content, watch: watched.Watch})
+	index, err := q.block(subject{index: watched.index, watch: watched.watch})
 	if err != nil {
 		return answer{}, err
 	}
 
-	req := api.KVListRequest{Key: q.arg, Prefix: isList, NoData: keys}
-	firstPage, err := q.backend.KVList(q.Context(), req)
+	req := api.KVListRequest{Prefix: isList, NoData: keys}
+	firstPage, err := q.firstPage(watched, &req)
 	if err != nil {
 		return answer{}, err
 	}
 
 	entries := q.entries(req, firstPage) // reads further pages on demand
 	switch {
-	case keys && (len(firstPage.Entries) > 0 || q.arg == ""): // the keys of an empty store are [], not a 404
-		names, err := keyNames(entries, q.arg, q.values.Get("separator"))
+	case keys && (len(firstPage.Entries) > 0 || req.Key == ""): // the keys of an empty store are [], not a 404
+		names, err := keyNames(entries, req.Key, q.values.Get("separator"))
 		return answer{body: names, index: index}, err
 	case len(firstPage.Entries) == 0:
 		return answer{index: index}, &statusError{http.StatusNotFound, ""}

@@ -57,7 +57,7 @@ func TestSlashesInKeys(t *testing.T) {
 		{"DELETE", "kv/app//a", "", 200, "true"},
 		{"DELETE", "kv/app//?recurse", "", 200, "true"},
 		{"DELETE", "kv//?recurse", "", 200, "true"},
-		{"DELETE", "kv?recurse", "", 405, "not allowed"},
+		{"DELETE", "kv?recurse", "", 404, "Invalid URL path"},
 		{"GET", "kv/?keys", "", 200, `["app/a"]`},
 		{"GET", "kv/app/a?raw", "", 200, "plain"},
 	} {

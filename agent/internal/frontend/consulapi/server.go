@@ -293,6 +293,9 @@ func (s *Server) encode(body any) ([]byte, error) {
 // methods, or the index of something that does not exist.
 func (s *Server) answer(r *http.Request) (answer, error) {
 	path := strings.TrimPrefix(r.URL.Path, Prefix)
+	if path == "kv" && method(r) == http.MethodGet { // as in /v1/kv?recurse, which must delete nothing
+		path = "kv/"
+	}
 	if err := refuse(method(r), path); err != nil {
 		return answer{}, err
 	}
