@@ -34,6 +34,8 @@ type catalog struct {
 	followed        map[string]bool // names in lower case, like the keys of services; nil means all
 	nodes           map[string]*node
 	services        map[string]serviceNodes
+
+	statusIndexes [len(checkStatuses)]uint64 // of the last change of a check with each status
 }
 
 const maxFollowed = 64
@@ -44,7 +46,7 @@ type serviceNodes struct {
 	list  []*instance
 }
 
-// host is a member as clients see it. It is immutable.
+// host is a member as clients see it. It is immutable, except for the cache.
 type host struct {
 	member service.Node
 	addr   netip.Addr
@@ -53,6 +55,8 @@ type host struct {
 	own    *service.Instance // the node's own checks, maintenance and tagged addresses; may be nil
 
 	external *view.External // nil for a member
+
+	checkCache checkCache
 }
 
 // node is a member with its instances, sorted by service and ID. It is immutable.
@@ -60,6 +64,7 @@ type node struct {
 	*host
 	index     uint64 // of the last change of the node or its instances
 	instances []*instance
+	statuses  statusSet // of its checks, with those of its instances
 }
 
 // find returns an instance, or nil. n may be nil.
@@ -76,19 +81,21 @@ func (n *node) find(name, id string) *instance {
 	return n.instances[at]
 }
 
-// instance is an instance of a service. It is immutable, except for the cache.
+// instance is an instance of a service. It is immutable, except for the caches.
 type instance struct {
 	service.Instance
 	standing
 	state       service.State
-	reason      string // of the state
-	node        *host  // not the node, which would keep old versions of its other instances
-	index       uint64 // of the last change, including health
-	createIndex uint64 // of its first appearance
-	modifyIndex uint64 // index of the last change of the definition
+	reason      string    // of the state
+	node        *host     // not the node, which would keep old versions of its other instances
+	index       uint64    // of the last change, including health
+	createIndex uint64    // of its first appearance
+	modifyIndex uint64    // index of the last change of the definition
+	statuses    statusSet // of its checks; set only in the instances of a node
 
-	once   sync.Once
-	health []byte // JSON of healthShape
+	once       sync.Once
+	health     []byte // JSON of healthShape
+	checkCache checkCache
 }
 
 func newCatalog() *catalog {
@@ -98,6 +105,7 @@ func newCatalog() *catalog {
 		removalIndex:    now,
 		hostIndex:       now,
 		definitionIndex: now,
+		statusIndexes:   [...]uint64{now, now, now},
 		snap:            &view.Snapshot{},
 		followed:        map[string]bool{},
 		nodes:           map[string]*node{},
@@ -248,12 +256,18 @@ func (c *catalog) compareNodes(old, next *node, index uint64, changedServices ma
 
 // markDifferences reports whether n has instances that are missing or different in another version
 // of the node, which may be nil. It adds their services to changedServices. If more than their
-// health differs, index becomes the index of the last change of a definition.
+// health differs, index becomes the index of the last change of a definition. It also advances the
+// indexes of the statuses that the differing checks of n have.
 func (c *catalog) markDifferences(n, other *node, index uint64, changedServices map[string]bool) (differs bool) {
+	if other == nil || other.host != n.host {
+		c.markStatuses(n.statuses, index)
+	}
+
 	for _, i := range n.instances {
 		counterpart := other.find(i.Name, i.ID)
 		if counterpart != i {
 			changedServices[strings.ToLower(i.Name)] = true
+			c.markStatuses(i.statuses, index)
 			differs = true
 		}
 		if counterpart == nil || counterpart.modifyIndex != i.modifyIndex {
@@ -341,8 +355,10 @@ func (c *catalog) newNode(m *view.Member, old *node, index uint64) *node {
 			}
 		}
 		i.state, i.reason = service.Classify(n.member, s)
+		i.statuses = statusesOf(i.checks())
 		n.instances = append(n.instances, i)
 	}
+	n.noteStatuses()
 	return n
 }
 
@@ -515,27 +531,27 @@ func (c *catalog) nodeOrID(name string) (*node, uint64) {
 	if n != nil || len(name) != len(nodeID("")) {
 		return n, index
 	}
-	nodes, _ := c.all()
-	if i := slices.IndexFunc(nodes, func(n *node) bool { return strings.EqualFold(n.shape.ID, name) }); i >= 0 {
-		return nodes[i], max(nodes[i].index, c.lastHost())
+	if nodes := c.nodesWhere(func(n *node) bool { return strings.EqualFold(n.shape.ID, name) }); len(nodes) > 0 {
+		return nodes[0], max(nodes[0].index, c.lastHost())
 	}
 	return nil, max(index, c.lastHost()) // an external node can get another ID
 }
 
-// all returns the nodes, sorted by name, and the index of the last change.
-func (c *catalog) all() ([]*node, uint64) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	nodes := slices.Collect(maps.Values(c.nodes))
-	slices.SortFunc(nodes, func(a, b *node) int { return strings.Compare(a.shape.Node, b.shape.Node) })
-	return nodes, c.index
-}
+// all returns the nodes, sorted by name.
+func (c *catalog) all() []*node { return c.nodesWhere(func(*node) bool { return true }) }
 
-// lastChange returns the index of the last change of any node or service.
-func (c *catalog) lastChange() uint64 {
+// nodesWhere returns the nodes that keep accepts, sorted by name.
+func (c *catalog) nodesWhere(keep func(*node) bool) (nodes []*node) {
 	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.index
+	for _, n := range c.nodes {
+		if keep(n) {
+			nodes = append(nodes, n)
+		}
+	}
+	c.mu.Unlock()
+
+	slices.SortFunc(nodes, func(a, b *node) int { return strings.Compare(a.shape.Node, b.shape.Node) })
+	return nodes
 }
 
 // lastState returns the index at which another site has become up, stale or down; 0 for this site.

@@ -1,16 +1,13 @@
 package consulapi
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
-	"io"
 	"maps"
 	"net/http"
 	"slices"
 	"strings"
-	"sync"
 
 	"github.com/gossip/gossip/agent/internal/registry/definition"
 	"github.com/gossip/gossip/agent/service"
@@ -90,7 +87,7 @@ func (q *query) address() string {
 
 func (s *Server) nodes(q *query) (answer, error) {
 	index, err := s.awaitCatalog(q, "", s.catalog.lastHost)
-	nodes, _ := s.catalog.all()
+	nodes := s.catalog.all()
 	list := make([]nodeShape, 0, len(nodes))
 	for _, n := range nodes {
 		if q.matchesNodeMeta(n.host) {
@@ -104,7 +101,7 @@ func (s *Server) nodes(q *query) (answer, error) {
 func (s *Server) services(q *query) (answer, error) {
 	index, err := s.awaitCatalog(q, "", s.catalog.lastDefinition)
 	names := map[string][]string{}
-	nodes, _ := s.catalog.all()
+	nodes := s.catalog.all()
 	for _, n := range nodes {
 		if !q.matchesNodeMeta(n.host) {
 			continue
@@ -192,52 +189,13 @@ type healthList struct {
 	onlyActive bool // omit the instances on standby
 }
 
-func (l healthList) has(i *instance) bool { return !l.onlyActive || i.standby == "" }
-
-// size returns the number of bytes that send writes.
-func (l healthList) size() int {
-	n := len("[")
+func (l healthList) texts(yield func([]byte) bool) {
 	for _, i := range l.instances {
-		if l.has(i) {
-			n += len(i.healthText()) + len(",")
+		listed := !l.onlyActive || i.standby == ""
+		if listed && !yield(i.healthText()) {
+			return
 		}
 	}
-	return max(n, len("[]"))
-}
-
-// listPart is about how many bytes of a list a client holds while it reads.
-const listPart = 128 << 10
-
-// parts are buffers for send. Load balancers ask for these lists often.
-var parts = sync.Pool{New: func() any { return new(bytes.Buffer) }}
-
-// send writes the list as JSON, in parts of about listPart bytes.
-func (l healthList) send(w io.Writer) error {
-	part := parts.Get().(*bytes.Buffer)
-	defer parts.Put(part)
-	part.Reset()
-
-	part.WriteByte('[')
-	separator := ""
-	for _, i := range l.instances {
-		if !l.has(i) {
-			continue
-		}
-
-		text := i.healthText()
-		if part.Len()+len(text) >= listPart {
-			if _, err := part.WriteTo(w); err != nil {
-				return err
-			}
-		}
-		part.WriteString(separator)
-		part.Write(text)
-		separator = ","
-	}
-
-	part.WriteByte(']')
-	_, err := part.WriteTo(w)
-	return err
 }
 
 func (i *instance) healthShape() healthShape {
@@ -245,13 +203,7 @@ func (i *instance) healthShape() healthShape {
 }
 
 func (i *instance) healthText() []byte {
-	i.once.Do(func() {
-		text, err := json.Marshal(i.healthShape())
-		if err != nil { // impossible for this type
-			text = []byte("null")
-		}
-		i.health = bytes.Clone(text) // without spare capacity
-	})
+	i.once.Do(func() { i.health = encodeText(i.healthShape()) })
 	return i.health
 }
 
@@ -330,28 +282,4 @@ func (n *node) checks() []checkShape {
 		list = append(list, i.checks()...)
 	}
 	return list
-}
-
-// healthState lists the checks of all nodes that have the status in the path; "any" lists all.
-func (s *Server) healthState(q *query) (answer, error) {
-	state := service.Status(q.arg)
-	if !slices.Contains([]service.Status{"any", service.Passing, service.Warning, service.Critical}, state) {
-		text := "Invalid state " + strings.ToValidUTF8(q.arg, "?") + ": use any, passing, warning or critical"
-		return answer{}, badRequest(text)
-	}
-
-	index, err := s.awaitCatalog(q, "", s.catalog.lastChange)
-	list := []checkShape{}
-	nodes, _ := s.catalog.all()
-	for _, n := range nodes {
-		if !q.matchesNodeMeta(n.host) {
-			continue
-		}
-		for _, c := range n.checks() {
-			if state == "any" || c.Status == state {
-				list = append(list, c)
-			}
-		}
-	}
-	return answer{body: list, index: index}, err
 }

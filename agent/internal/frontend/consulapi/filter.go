@@ -76,7 +76,7 @@ func keepValues[S any](q *query, shapes map[string]S) {
 }
 
 // refine filters the body of an answer by ?filter (keep), and sorts it by ?near (nearest). Lists of
-// instances are only sorted, because their endpoints have filtered them.
+// instances and a checkList are only sorted, because their endpoints have filtered them.
 func (q *query) refine(body any) (_ any, err error) {
 	switch b := body.(type) {
 	case []nodeShape:
@@ -87,6 +87,9 @@ func (q *query) refine(body any) (_ any, err error) {
 		body, err = nearest(q, b, func(s catalogShape) string { return s.Node })
 	case healthList:
 		b.instances, err = nearest(q, b.instances, func(i *instance) string { return i.node.shape.Node })
+		body = b
+	case checkList:
+		b, err = nearest(q, b, func(c *encodedCheck) string { return c.node })
 		body = b
 	case []memberShape:
 		body = keep(q, b)

@@ -96,7 +96,7 @@ type endpoint func(*Server, *query) (answer, error)
 
 // answer is a successful response.
 type answer struct {
-	body  any           // JSON; []byte is sent as it is; healthList is a list of cached texts; nil is an empty body
+	body  any           // JSON; []byte is sent as it is; a textList is streamed; nil is an empty body
 	index uint64        // 0: the endpoint has no index
 	code  int           // 0: 200
 	plain bool          // the body is text
@@ -252,10 +252,10 @@ func (s *Server) writeBody(w http.ResponseWriter, a answer) {
 			panic(http.ErrAbortHandler)
 		}
 		return
-	case healthList:
+	case textList:
 		header["Content-Type"] = jsonType
-		header.Set("Content-Length", strconv.Itoa(b.size()))
-		_ = b.send(w) // fails only if the client has disconnected
+		header.Set("Content-Length", strconv.Itoa(listSize(b)))
+		_ = sendList(w, b) // fails only if the client has disconnected
 		return
 	default:
 		var err error

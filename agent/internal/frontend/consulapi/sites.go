@@ -104,8 +104,8 @@ type preparedQueryResult struct {
 
 // MarshalJSON returns the cached texts.
 func (l healthList) MarshalJSON() ([]byte, error) {
-	text := bytes.NewBuffer(make([]byte, 0, l.size()))
-	err := l.send(text)
+	text := bytes.NewBuffer(make([]byte, 0, listSize(l)))
+	err := sendList(text, l)
 	return text.Bytes(), err
 }
 

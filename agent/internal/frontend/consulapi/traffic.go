@@ -84,12 +84,15 @@ func (c *catalog) updateStandings(list []*instance) {
 		}
 		list[at] = old.withStanding(now)
 		list[at].index = c.index
+		list[at].statuses = statusesOf(list[at].checks())
+		c.markStatuses(old.statuses|list[at].statuses, c.index)
 
 		// Nodes are immutable, so a copy replaces the node.
 		n := *c.nodes[old.node.member.Name]
 		n.index = c.index
 		n.instances = slices.Clone(n.instances)
 		n.instances[slices.Index(n.instances, old)] = list[at]
+		n.noteStatuses()
 		c.nodes[n.member.Name] = &n
 	}
 }
