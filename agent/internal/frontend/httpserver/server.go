@@ -33,7 +33,7 @@ import (
 // Limits of the listener.
 const (
 	readTimeout  = 10 * time.Second // for a request with its body
-	writeTimeout = 12 * time.Minute // above the longest blocking query; streams set their own
+	writeTimeout = 12 * time.Minute // above the longest blocking query; from the first write, see stallWriter
 	idleTimeout  = 2 * time.Minute  // between two requests
 	closeTimeout = time.Second      // for clients that do not read their answer
 	maxHeader    = 16 << 10         // bytes
@@ -183,7 +183,7 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
 		if s.conns.isRefused(c) {
 			w.Header().Set("Connection", "close")
 		}
-		h.ServeHTTP(w, r)
+		h.ServeHTTP(&stallWriter{ResponseWriter: w, conn: c.nc}, r)
 		return
 	}
 	s.serveRestricted(w, r, h, c, needs, crossOrigin)
@@ -232,6 +232,7 @@ func (s *Server) serveRestricted(
 	if batch, ok := c.nc.(*batchConn); ok {
 		w = batchWriter{w, batch}
 	}
+	w = &stallWriter{ResponseWriter: w, conn: c.nc}
 	h.ServeHTTP(sharingWriter{w}, r.WithContext(access.WithCaller(r.Context(), caller)))
 }
 
