@@ -1,6 +1,7 @@
 package consulapi
 
 import (
+	"encoding/json"
 	"fmt"
 	"net/http"
 	"strings"
@@ -87,4 +88,31 @@ func TestBlockingQueryFollowsBothSpellingsOfAKey(t *testing.T) {
 			last = r
 		}
 	})
+}
+
+func TestUnicodeSpacesAndJoinersInARegistration(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	for text, accepted := range map[string]bool{
+		"a\u00a0b":                       true,
+		"a\u3000b":                       true,
+		"\U0001F468\u200d\U0001F4BB":     true,
+		"\u0645\u06cc\u200c\u0631\u0648": true,
+		"\U0001FAE9":                     true, // newer than the tables of some versions of Go
+		"a\nb":                           false,
+		"a\u0085b":                       false,
+		"a\u2028b":                       false,
+		"a\u202eb":                       false, // reverses the text that follows
+	} {
+		quoted, _ := json.Marshal(text)
+		for _, field := range []string{`"Tags":[%s]`, `"Meta":{"a":%s}`, `"Check":{"Name":%s,"TTL":"1h"}`} {
+			r := f.do(http.MethodPut, "agent/service/register?replace-existing-checks=true", `{"Name":"web",`+fmt.Sprintf(field, quoted)+`}`)
+			if (r.code == http.StatusOK) != accepted {
+				t.Errorf("%s with %q: got %d %s", field, text, r.code, r.body)
+			}
+			if listed := f.get("agent/services").body + f.get("agent/checks").body; accepted && !strings.Contains(listed, text) {
+				t.Errorf("%s: %q is missing in %s", field, text, listed)
+			}
+		}
+	}
 }
