@@ -38,14 +38,18 @@ func checkInstanceFormat(value []byte) error {
 
 // record is the JSON form of an entry. The entry with an empty ID has the checks of the node.
 type record struct {
-	Detail *service.Detail `json:"detail,omitempty"`
+	Detail *service.Detail   `json:"detail,omitempty"`
+	Exact  *definition.Texts `json:"exact,omitempty"`
 	service.Instance
 	Results *service.Results `json:"results,omitempty"`
 }
 
 // Encode returns the value of the entry of an instance.
 func Encode(i service.Instance) ([]byte, error) {
-	return json.Marshal(record{i.Detail, i, i.Results})
+	plain, exact := definition.Texts{Tags: i.Tags, Meta: i.Meta}.Split()
+	i.Tags = plain.Tags
+	i.Meta = plain.Meta
+	return json.Marshal(record{Detail: i.Detail, Exact: exact, Instance: i, Results: i.Results})
 }
 
 // Write returns the write with which a member publishes an instance.
@@ -192,6 +196,10 @@ func decode(value []byte) (service.Instance, error) {
 	i := r.Instance
 	i.Detail = r.Detail
 	i.Results = r.Results
+	if r.Exact != nil {
+		i.Tags = r.Exact.Tags
+		i.Meta = r.Exact.Meta
+	}
 	if r.Results != nil {
 		for n, result := range r.Results.Checks {
 			if result.Status != service.Passing && result.Status != service.Warning {

@@ -215,6 +215,7 @@ func withDetails(s definition.Service, old *definition.Service) *definition.Serv
 
 // putCheck completes a check with defaults, cleans its texts, and plans its write.
 func (p *planner) putCheck(c Check) {
+	c.Name = definition.Plain(c.Name)
 	c.ID = cmp.Or(c.ID, c.Name)
 	c.Status = cmp.Or(c.Status, service.Critical)
 	for _, text := range []*string{&c.Notes, &c.Output} {

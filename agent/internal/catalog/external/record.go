@@ -158,6 +158,9 @@ func (n *Node) validate() error {
 	if err := asService.Validate(); err != nil {
 		return fmt.Errorf("node: %w", err)
 	}
+	if _, exact := (definition.Texts{Meta: n.Meta}).Split(); exact != nil { // its entry has only one form
+		return errors.New("node: meta contains characters that cannot be printed")
+	}
 	return nil
 }
 

@@ -8,10 +8,11 @@ import (
 // plainService is a Service without its methods.
 type plainService Service
 
-// serviceJSON tells a keep_critical of 0 from none.
+// serviceJSON tells a keep_critical of 0 from none, and has both forms of the Texts.
 type serviceJSON struct {
 	plainService
-	Keep *time.Duration `json:"keep_critical,omitempty"`
+	Keep  *time.Duration `json:"keep_critical,omitempty"`
+	Exact *Texts         `json:"exact,omitempty"`
 }
 
 // MarshalJSON writes KeepNever as a keep_critical of 0.
@@ -20,6 +21,11 @@ func (s Service) MarshalJSON() ([]byte, error) {
 	if s.KeepNever || s.KeepCritical != 0 {
 		form.Keep = &s.KeepCritical
 	}
+
+	plain, exact := Texts{Tags: s.Tags, Meta: s.Meta}.Split()
+	form.Tags = plain.Tags
+	form.Meta = plain.Meta
+	form.Exact = exact
 	return json.Marshal(form)
 }
 
@@ -30,6 +36,10 @@ func (s *Service) UnmarshalJSON(data []byte) error {
 		return err
 	}
 	*s = Service(form.plainService)
+	if form.Exact != nil {
+		s.Tags = form.Exact.Tags
+		s.Meta = form.Exact.Meta
+	}
 	if form.Keep != nil {
 		s.KeepCritical = *form.Keep
 		s.KeepNever = *form.Keep == 0

@@ -76,7 +76,7 @@ func (s Service) Validate() error {
 	}
 
 	for i, tag := range s.Tags {
-		if err := validateText(tag); err != nil {
+		if err := validateText(Plain(tag)); err != nil {
 			return fault("tags", fmt.Errorf("tag %d: %w", i+1, err))
 		}
 	}
@@ -125,8 +125,8 @@ func (c Check) Validate() error {
 	}
 
 	texts := []struct{ name, text string }{
-		{"id", plainSpaces(c.ID)},
-		{"name", plainSpaces(c.Name)},
+		{"id", Plain(c.ID)},
+		{"name", Plain(c.Name)},
 		{"tls_server_name", c.TLSServerName},
 	}
 	for _, f := range texts {
@@ -355,7 +355,7 @@ func validateMeta(meta map[string]string) error {
 			return fmt.Errorf("key %q: the prefix consul- is reserved", key)
 		case len(meta[key]) > maxMetaValue:
 			return fmt.Errorf("the value of %q is longer than %d bytes", key, maxMetaValue)
-		case strings.ContainsFunc(meta[key], forbiddenInValue):
+		case strings.ContainsFunc(withoutEmojiParts(meta[key]), forbiddenInValue):
 			return fmt.Errorf("the value of %q: %q contains characters that cannot be printed", key, meta[key])
 		}
 	}
