@@ -46,6 +46,7 @@ func TestSpellings(t *testing.T) {
 		"plain":        text,
 		"escaped pair": strings.Replace(text, "😀", `\ud83d\ude00`, 1),
 		"kv ls":        strings.ReplaceAll(text, `"key"`, `"previous_version": 7, "rollout": "1a", "key"`),
+		"curl":         strings.ReplaceAll(text, `"key"`, `"LockIndex": 1, "Session": "a", "CreateIndex": 5, "ModifyIndex": 9, "Key"`),
 		"null":         strings.Replace(text, `""`, "null", 1),
 		"capitals":     strings.ReplaceAll(text, `"key"`, `"namespace": "default", "Key"`),
 	} {
@@ -68,6 +69,7 @@ var mistakes = []struct{ input, want string }{
 	{good + "{\"key\": \"b\"\n\"value\": \"\"}]", `line 3, key "b": invalid JSON`},
 	{good + `7]`, `line 2: want an object`},
 	{good + "{\n\"valeu\": \"\",\n\"key\": \"b\"}]", `line 3, key "b": unknown field "valeu"`},
+	{good + `{"LockIndex": 0, "Key": "b", "Vaule": "YQ=="}]`, `line 2, key "b": unknown field "Vaule"`},
 	{good + `{"key": "b"}]`, `line 2, key "b": the field "value" is missing`},
 	{good + `{"value": ""}]`, `line 2: the field "key" is missing`},
 	{good + `{"key": "b", "value": "", "Value": ""}]`, `"Value" appears twice`},
