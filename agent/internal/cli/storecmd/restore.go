@@ -74,7 +74,7 @@ To test a backup, run 'gossip init test' on a spare host, and then this command 
 					return cli.Usagef("standard input has the backup, so it cannot have the answer; add -check or -yes")
 				}
 
-				r.File, err = parseInput(c, r.input, backup.Parse)
+				r.File, err = readBackup(c, r.input)
 				if err != nil {
 					return cli.Failed(nothingRestored, err)
 				}
@@ -302,4 +302,17 @@ func (r *restoreRun) writeTombstones(ctx context.Context, cl *client.Client) err
 		}
 	}
 	return nil
+}
+
+// readBackup reads a backup as readInput does, and parses it.
+func readBackup(c *cli.Env, arg string) (*backup.File, error) {
+	text, err := readInput(c, arg)
+	if err != nil {
+		return nil, err
+	}
+	f, err := backup.Parse(text)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", cli.InputName(arg), err)
+	}
+	return f, nil
 }

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/entries/kv"
 )
 
 var sample = []api.Entry{
@@ -118,4 +119,25 @@ func FuzzParse(f *testing.F) {
 			t.Fatalf("got %v, %v, want %v", again, err, entries)
 		}
 	})
+}
+
+func TestParseWithin(t *testing.T) {
+	t.Parallel()
+	text := []byte(written(t, sample))
+	var keys, values int64
+	for _, e := range sample[:3] { // the last one is only a mark
+		keys += int64(kv.Size(e.Key, nil))
+		values += int64(len(e.Value))
+	}
+
+	for room, fits := range map[Room]bool{
+		{Bytes: keys + values}:            true,
+		{Bytes: keys + values - 1}:        false,
+		{Bytes: keys, OnlyKeys: true}:     true,
+		{Bytes: keys - 1, OnlyKeys: true}: false,
+	} {
+		if got, err := ParseWithin(text, room); (err == nil) != fits || (fits && !reflect.DeepEqual(got, sample)) {
+			t.Errorf("%+v: got %v, %v", room, got, err)
+		}
+	}
 }

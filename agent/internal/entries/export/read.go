@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"strconv"
 	"strings"
 	"unicode/utf8"
@@ -35,12 +36,23 @@ func (e *Error) Unwrap() error { return e.Err }
 // Parse returns the entries of an export with their Key, Value, Flags and Protected. A protected key
 // without a value is Deleted. It accepts only what can be imported without loss. The text comes from
 // package textfile. The error is an *Error.
-func Parse(text []byte) ([]api.Entry, error) {
+func Parse(text []byte) ([]api.Entry, error) { return ParseWithin(text, Room{}) }
+
+// Room is what a store can hold.
+type Room struct {
+	Bytes int64 // 0 means any amount
+	// OnlyKeys does not count the values, because the import may leave some of them out.
+	OnlyKeys bool
+}
+
+// ParseWithin is Parse, but stops at the first entry that exceeds the room. So its memory is limited
+// by the size of the store, and not by that of the text.
+func ParseWithin(text []byte, room Room) ([]api.Entry, error) {
 	if depthErr := jsontext.CheckDepth(text); depthErr != nil {
 		return nil, &Error{Line: depthErr.Line, Err: errors.New(depthErr.Cause)}
 	}
 
-	p := parser{text: text, dec: json.NewDecoder(bytes.NewReader(text)), seen: map[string]int{}}
+	p := parser{text: text, dec: json.NewDecoder(bytes.NewReader(text)), seen: map[string]int{}, room: room}
 	entries, err := p.list()
 	if err == nil {
 		return entries, nil
@@ -80,6 +92,28 @@ type parser struct {
 	seen map[string]int // offsets of the keys
 	at   int            // offset for an error
 	key  string         // for an error
+
+	room Room
+	need int64 // bytes that the entries so far take in a store
+}
+
+// count adds an entry to the need, and fails if that exceeds the room.
+func (p *parser) count(e api.Entry) error {
+	if p.room.Bytes == 0 || e.Deleted { // the mark of a protected key has another budget
+		return nil
+	}
+	if p.room.OnlyKeys {
+		e.Value = nil
+	}
+	p.need += int64(kv.Size(e.Key, e.Value))
+	if p.need <= p.room.Bytes {
+		return nil
+	}
+
+	const mib = 1 << 20
+	estimate := float64(p.need) * float64(len(p.text)) / float64(p.dec.InputOffset())
+	return fmt.Errorf("the entries up to here exceed the %d MiB of the store; raise kv_limit on all agents: "+
+		"at this rate, the whole input needs about %.0f MiB", p.room.Bytes/mib, math.Ceil(estimate/mib))
 }
 
 // token reads the next token, and points errors at it.
@@ -101,6 +135,9 @@ func (p *parser) list() ([]api.Entry, error) {
 	var entries []api.Entry
 	for p.dec.More() {
 		e, err := p.entry()
+		if err == nil {
+			err = p.count(e)
+		}
 		if err != nil {
 			return nil, err
 		}
@@ -229,6 +266,8 @@ func (p *parser) set(e *api.Entry, name string, f field) (err error) {
 		}
 	case "size", "version", "created_version", "previous_version", "time", "written_by", "rollout":
 		// 'kv ls -format json' prints these fields. An import does not use them.
+	case "createindex", "modifyindex", "lockindex", "session":
+		// Consul's /v1/kv/?recurse has these. The store has its own versions, and no locks.
 	default:
 		return fmt.Errorf(`unknown field %.40q; the fields are "key", "flags", "value" and "protected"`, f.name)
 	}
