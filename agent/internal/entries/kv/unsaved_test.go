@@ -124,6 +124,8 @@ func TestWhichUnsavedChangesMayWait(t *testing.T) {
 	t.Parallel()
 	own := valueAt(start, ServicePrefix+"a/web", "")
 	own.Writer = "a"
+	ownCopy := valueAt(start, SitePrefix+"us/node/x/db", "")
+	ownCopy.Writer = "a"
 	for name, tt := range map[string]struct {
 		change        *Entry
 		onlyInstances bool
@@ -131,6 +133,8 @@ func TestWhichUnsavedChangesMayWait(t *testing.T) {
 	}{
 		"an instance of another member": {valueAt(start, ServicePrefix+"b/db", ""), true, UrgencyLow},
 		"its removal":                   {tombstoneAt(start, ServicePrefix+"b/db"), true, UrgencyLow},
+		"a copy of another site":        {valueAt(start, SitePrefix+"us/node/x/db", ""), true, UrgencyLow},
+		"a copy on its gateway":         {ownCopy, true, UrgencyNormal},
 		"an own instance":               {own, true, UrgencyNormal},
 		"its burial by another member":  {own.burial(), true, UrgencyNormal},
 		"a token":                       {valueAt(start, TokenPrefix+"admin", ""), false, UrgencyNormal},

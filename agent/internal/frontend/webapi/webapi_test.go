@@ -94,6 +94,9 @@ func TestRequests(t *testing.T) {
 		{"POST", "event?name=deploy&payload=v+2&wait=3", 200, `"ok":true`, access.Operate},
 		{"GET", "targets?service=web", 200, "[]", access.Read}, // without a port
 		{"GET", "targets?service=api", 200, `"targets":["10.0.0.1:81"],"labels":{"__meta_gossip_member_role":"web","__meta_gossip_member_svc_api":"81"`, access.Read},
+		{"GET", "targets?service=web&service=api", 200, `"targets":["10.0.0.1:81"]`, access.Read},
+		{"GET", "targets?service=API", 200, `"__meta_gossip_service":"api"`, access.Read},
+		{"GET", "targets?service=api&service=", 400, "?service=NAME", access.Read},
 		{"GET", "targets", 400, "?service=NAME", access.Read},
 		{"GET", "recent", 200, "[]", access.Read},
 		{"GET", "event", 405, "not allowed", access.Operate},
