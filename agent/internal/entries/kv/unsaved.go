@@ -28,7 +28,7 @@ type Urgency uint8
 // The urgencies, in rising order.
 const (
 	UrgencyNone   Urgency = iota // nothing has changed
-	UrgencyLow                   // an instance of another member, which that member saves itself
+	UrgencyLow                   // an instance or a copy of a site from another member, which saves it itself
 	UrgencyNormal                // any other entry that agents write
 	UrgencyHigh                  // an entry of a user
 )
@@ -44,9 +44,10 @@ func (s *Store) urgencyOf(e *Entry) Urgency {
 	return UrgencyHigh
 }
 
-// isOthersInstance reports whether an entry is an instance of another member, or its tombstone.
+// isOthersInstance reports whether another member has written an entry, and would write it again: one
+// of its instances, a part of its copy of a site, or the tombstone of either.
 func (s *Store) isOthersInstance(e *Entry) bool {
-	return KindOf(e.Key).Pace == InRounds && e.Writer != s.cfg.Writer
+	return KindOf(e.Key).Renewed && e.Writer != s.cfg.Writer
 }
 
 // UnsavedUrgency returns the urgency of the changes that the file lacks.
@@ -88,12 +89,12 @@ func (s *Store) noteUnsaved(e *Entry) {
 	s.raiseUrgency(s.urgencyOf(e))
 }
 
-// OnlyInstancesUnsaved reports whether all changes that the file lacks are of the pace InRounds.
+// OnlyInstancesUnsaved reports whether all changes that the file lacks are instances, or copies of sites.
 func (s *Store) OnlyInstancesUnsaved() bool {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	for key := range s.unsaved.Keys {
-		if KindOf(key).Pace != InRounds {
+		if !KindOf(key).Renewed {
 			return false
 		}
 	}
