@@ -170,21 +170,19 @@ func (s Session) RolloutControl(ctx context.Context, req api.RolloutControlReque
 // collectRollouts adds metrics that count the latest rollout of each key, and any other that has
 // not ended. Keys are not used as labels, so that the set of series stays the same.
 func (s Session) collectRollouts(p *monitoring.Page) {
-	list, err := s.visibleRollouts("")
+	list, err := s.rollouts.Current()
 	if err != nil {
 		return
 	}
 
 	counts := map[api.RolloutState]int{}
-	seen := map[string]bool{}
 	var lastRollback int64 // Unix time
 	for _, r := range list {
-		latestOfKey := !seen[r.Key] // the list has the newest first
-		seen[r.Key] = true
-		if latestOfKey || !r.State.Ended() {
-			counts[r.State]++
+		if !s.permit.Sees(access.Entries, r.Key) {
+			continue
 		}
-		if latestOfKey && r.State == api.RolloutRolledBack {
+		counts[r.State]++
+		if r.State == api.RolloutRolledBack {
 			lastRollback = max(lastRollback, r.Ended.Unix())
 		}
 	}

@@ -28,3 +28,29 @@ func TestPromotedRolloutHasAnEnd(t *testing.T) {
 		t.Error("the clock has changed the revision")
 	}
 }
+
+func TestCurrentHasNoOldRollouts(t *testing.T) {
+	of := func(id, key string, state api.RolloutState) decide.Rollout {
+		return decide.Rollout{
+			Plan:     &decide.Plan{ID: id, Key: key, Base: 1, Version: 2, Starter: "a"},
+			Progress: map[string]decide.Progress{"a": {State: state}},
+			Stable:   1,
+		}
+	}
+	newestFirst := []decide.Rollout{
+		of("1", "web", api.RolloutRolledBack),
+		of("2", "db", api.RolloutRunning),
+		of("3", "web", api.RolloutRolledBack),
+		of("4", "web", api.RolloutRollingBack),
+		of("5", "db", api.RolloutRolledBack),
+	}
+
+	m := &Manager{cfg: Config{Now: time.Now}}
+	ids := ""
+	for _, s := range m.describeCurrent(newestFirst, &view.Snapshot{}) {
+		ids += s.ID
+	}
+	if ids != "124" {
+		t.Errorf("got the rollouts %s, want 124", ids)
+	}
+}
