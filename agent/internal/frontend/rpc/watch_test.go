@@ -9,6 +9,7 @@ import (
 	"reflect"
 	"slices"
 	"strconv"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -357,4 +358,29 @@ func BenchmarkWatchChange(b *testing.B) {
 			b.ReportMetric(float64(other.received.Load())/float64(b.N), "unrelated-B/op")
 		})
 	}
+}
+
+// The limits of instances and of external services add up to more than 64 MiB.
+func TestClientsReadALargeCatalog(t *testing.T) {
+	if testing.Short() {
+		t.Skip("sends 140 MB")
+	}
+	t.Parallel()
+	const instances = 140
+	tags := []string{strings.Repeat("x", 500_000)}
+	m := newMember("a", "10.0.0.1")
+	for i := range instances {
+		m.Registered = append(m.Registered, service.Instance{ID: fmt.Sprintf("%03d", i), Name: "web", Tags: tags})
+	}
+
+	synctest.Test(t, func(t *testing.T) {
+		s := serve(t, rpc.Config{}, watchBackend(true, m))
+		nodes, _, err := dial(t, s, "").Nodes(t.Context())
+		if err != nil || len(nodes) != 1 || len(nodes[0].Registered) != instances {
+			t.Fatalf("got %d nodes, %v", len(nodes), err)
+		}
+		if v, _ := watchServices(t, s, nil).Watch(); len(v.Members[0].Registered) != instances {
+			t.Errorf("the watch has %d instances", len(v.Members[0].Registered))
+		}
+	})
 }
