@@ -13,6 +13,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"math"
 	"net"
 	"strings"
 	"sync"
@@ -32,7 +33,10 @@ const slowFactor = 6
 // Limits of the messages from an agent.
 const (
 	maxHeader = 64 << 10 // bytes of a response header, thus of an error text
-	maxBody   = 64 << 20 // bytes of a body: some 200,000 members with tags
+	maxBody   = 64 << 20 // bytes of a body
+	// maxCatalog is for a body with members and their instances. The agent's kv_limit decides how many
+	// external services there are, so no lower limit is right for all agents.
+	maxCatalog = math.MaxInt / 4
 )
 
 // Config has the address of the agent and the time limits.

@@ -44,6 +44,16 @@ func (p *pending) fail(err error) {
 	}
 }
 
+// bodyLimit returns the maximum size of the answer to a request, and of each of its records. The
+// exports of another site keep the lower limit, because this site does not trust their source.
+func (p *pending) bodyLimit() int {
+	_, isWatcher := p.sink.(*replica)
+	if isWatcher || p.command == api.CommandMembers || p.command == api.CommandMembersFiltered {
+		return maxCatalog
+	}
+	return maxBody
+}
+
 // readAll passes each message of the agent to the request with its sequence number, until reading
 // fails. A message is a header and perhaps a body. The header does not say whether a body follows:
 // that depends on the request.
@@ -80,7 +90,7 @@ func (c *Client) readAll() error {
 			}
 		case p.answered:
 			// A record of an open stream.
-			if body, err = in.Next(body, maxBody); err != nil {
+			if body, err = in.Next(body, p.bodyLimit()); err != nil {
 				return err
 			}
 			last := p.sink.record(body)
@@ -116,7 +126,7 @@ func (c *Client) answer(in *frame.Reader, h api.ResponseHeader, p *pending) erro
 	}
 
 	if p.expectsBody && !bodyless(h.Error) {
-		body, readErr := in.Next(nil, maxBody)
+		body, readErr := in.Next(nil, p.bodyLimit())
 		if readErr != nil {
 			// The agent may close the connection after it has sent an error. The request still gets that.
 			if h.Error != "" {
