@@ -29,3 +29,19 @@ func TestDampedServerIsAWarning(t *testing.T) {
 		})
 	}
 }
+
+func TestDrainOfAServiceInAnotherCaseIsAwaited(t *testing.T) {
+	t.Parallel()
+	bubble(t, &fakeTarget{cfg: www()}, time.Minute, reconcile.Options{}, func(t *testing.T, loop *reconcile.Loop, src *fakeSource, _ func()) {
+		a := member("a", "10.0.0.1:80", "alive")
+		a.Tags = nil
+		a.Registered = []service.Instance{{ID: "Web", Name: "Web", Port: 80, Weight: 1, Status: service.Passing}}
+		src.members(a)
+		time.Sleep(time.Minute)
+
+		drain := api.BalancerQuestion{ID: 1, Node: "a", Service: "Web", Instances: []string{"Web"}}
+		if answer := loop.Answer(drain); answer.Done {
+			t.Error("a drain is confirmed before it has arrived")
+		}
+	})
+}

@@ -30,7 +30,7 @@ func TestHosts(t *testing.T) {
 		})
 		go hosts.Run(t.Context(), func() { changes.Add(1) })
 		members := []api.Member{{Registered: []service.Instance{
-			{Name: "web", Address: "a.invalid"}, {Name: "web", Address: "b.invalid", Resolved: []string{"10.0.0.2"}},
+			{Name: "Web", Address: "a.invalid"}, {Name: "web", Address: "b.invalid", Resolved: []string{"10.0.0.2"}},
 			{Name: "web", Address: "10.0.0.3"}, {Name: "web"}, {Name: "db", Address: "c.invalid"},
 		}}}
 		// Not resolved yet; resolved; the resolver fails; the name is deleted.

@@ -119,3 +119,18 @@ func TestRegisteredServices(t *testing.T) {
 		s.reads("gossip_services", arguments, want.all)
 	}
 }
+
+func TestCaseOfAServiceCountsOnlyIfAMemberHasTheExactName(t *testing.T) {
+	t.Parallel()
+	cluster := agenttest.Cluster(t, "n", 2, func(i int, cfg *agent.Config) {
+		cfg.Tags = []map[string]string{{"zone": "a", "svc:Web": "80"}, {"svc:web": "81"}}[i]
+	})
+	_, err := cluster[0].ServiceRegister(t.Context(), api.ServiceRegisterRequest{Definition: []byte(`{"name": "OrderApi", "port": 82}`)})
+	succeeds(t, err)
+
+	s := serveAt(t, text(cluster[0].RPCAddr()))
+	s.reads("gossip_service", `"name": "orderapi"`, attributes{"total": "1", "instances.0.service": "OrderApi"})
+	s.reads("gossip_service", `"name": "web"`, attributes{"total": "1", "instances.0.port": "81"})
+	s.reads("gossip_service", `"name": "Web"`, attributes{"total": "1", "instances.0.port": "80"})
+	s.reads("gossip_service", `"name": "web", "tags": {"zone": "a"}`, attributes{"total": "0"})
+}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/cluster/peer"
+	"github.com/gossip/gossip/agent/internal/view"
 	"github.com/gossip/gossip/agent/service"
 )
 
@@ -89,4 +90,38 @@ func TestDrainFailsAtOnceIfARingIgnoresIt(t *testing.T) {
 			}
 		})
 	}
+}
+
+// A load balancer for www also uses WWW, unless a member has www.
+func TestLoadBalancerOfAServiceInAnotherCase(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t)
+		part := api.BalancerPart{Service: "www", Tags: []string{"eu"}}
+		_, _, err := r.lb.Attach(api.BalancerRequest{
+			Name: "cache", Services: []string{"www"},
+			Parts: []api.BalancerPart{part}, Rings: []api.BalancerRing{{Part: part, DrainTimeout: time.Minute}},
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		own := service.Instance{ID: "WWW", Name: "WWW", Tags: []string{"eu"}}
+		for _, tt := range []struct {
+			tags map[string]string
+			used bool
+		}{{nil, true}, {map[string]string{"svc:www": "80"}, false}} {
+			r.view.Publish([]*view.Member{
+				{Name: "lb", Status: view.StatusAlive, Registered: []service.Instance{own}},
+				{Name: "web", Status: view.StatusAlive, Tags: tt.tags},
+			})
+
+			asked := len(r.lb.Hosts("WWW")) == 1
+			parts := r.lb.Parts("WWW")
+			inPart := len(parts) == 1 && parts[0].Has(service.Candidate{Instance: own})
+			_, onRing := r.lb.Rings().KeysMoveAfter(own)
+			if asked != tt.used || inPart != tt.used || onRing != tt.used {
+				t.Errorf("with the tags %v: asked %t, in the part %t, on the ring %t", tt.tags, asked, inPart, onRing)
+			}
+		}
+	})
 }
