@@ -103,8 +103,8 @@ type MembersFilteredRequest struct {
 	Name   string
 	// NoServices leaves out Member.Registered.
 	NoServices bool `codec:",omitempty"`
-	// Service lists only the nodes that offer the service with this exact name, and leaves their other
-	// services out of Member.Registered. Serf agents and those of 0.10.0 ignore it.
+	// Service lists only the nodes that offer this service (see [service.Query]), and leaves their
+	// other services out of Member.Registered. Serf agents and those of 0.10.0 ignore it.
 	Service string `codec:",omitempty"`
 	// External also lists external nodes: see Member.External.
 	External bool `codec:",omitempty"`

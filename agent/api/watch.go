@@ -19,6 +19,8 @@ const StatWatch = "watch"
 type WatchRequest struct {
 	Services    []string // exact names
 	AllServices bool
+	// AnyCase compares Services without regard to case. Agents of 0.10.0 ignore it.
+	AnyCase bool `codec:",omitempty"`
 	// External also sends external nodes as members: see Member.External.
 	External bool `codec:",omitempty"`
 	// Export sends what another site copies: only the nodes that offer a service, the WAN addresses of

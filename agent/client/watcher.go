@@ -37,6 +37,8 @@ type WatcherConfig struct {
 	// all, and an empty list none. Changes of other services cause no view. With a current agent,
 	// they cause no traffic either. All members are listed in any case.
 	Services []string
+	// AnyCase is [api.WatchRequest.AnyCase].
+	AnyCase bool
 	// Require names more services that the token must be allowed to read, as for CheckServices. Without
 	// that right, the watcher does not connect. Services and Failover are always required.
 	Require []string
@@ -220,6 +222,7 @@ func (w *Watcher) followChanges(ctx context.Context, c *Client, from origin) (li
 	req := api.WatchRequest{
 		Services:    w.cfg.Services,
 		AllServices: w.cfg.Services == nil,
+		AnyCase:     w.cfg.AnyCase,
 		External:    w.cfg.External,
 		Heartbeat:   heartbeat,
 		Failover:    w.cfg.Failover,
@@ -320,7 +323,8 @@ func (w *Watcher) selectServices(members []api.Member) {
 	for n := range members {
 		var selected []service.Instance
 		for _, i := range members[n].Registered {
-			if slices.Contains(w.cfg.Services, i.Name) {
+			selects := func(name string) bool { return service.Query{Name: name, Exact: !w.cfg.AnyCase}.Selects(i.Name) }
+			if slices.ContainsFunc(w.cfg.Services, selects) {
 				selected = append(selected, i)
 			}
 		}

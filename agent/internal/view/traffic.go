@@ -32,6 +32,12 @@ func (s *Snapshot) Candidates(selector service.Selector) []service.Candidate {
 	return list
 }
 
+// Query returns which services a reader means by a name.
+func (s *Snapshot) Query(name string) service.Query {
+	spells := func(m *Member) bool { return service.Spells(name, m.Tags, m.Registered) }
+	return service.Query{Name: name, Exact: slices.ContainsFunc(s.Nodes(), spells)}
+}
+
 // HasLastInstance reports whether this host has a service that no other live member offers to clients.
 func (s *Snapshot) HasLastInstance() bool {
 	var own []service.Instance

@@ -27,7 +27,7 @@ type MemberService struct {
 // DecideServices returns the instances of a service, or with an empty name all, sorted by member.
 func DecideServices(members []api.Member, name string) []MemberService {
 	list := []MemberService{}
-	candidates := api.Candidates(members, service.Selector{Name: name})
+	candidates := api.Candidates(members, service.Selector{Name: name, FoldCase: !isSpelled(members, name)})
 	for _, d := range service.SelectEach(candidates) {
 		list = append(list, MemberService{
 			Node:       d.Node.Name,
@@ -41,6 +41,11 @@ func DecideServices(members []api.Member, name string) []MemberService {
 	}
 	slices.SortStableFunc(list, func(a, b MemberService) int { return strings.Compare(a.Node, b.Node) })
 	return list
+}
+
+// isSpelled is service.Query.Exact.
+func isSpelled(members []api.Member, name string) bool {
+	return slices.ContainsFunc(members, func(m api.Member) bool { return service.Spells(name, m.Tags, m.Registered) })
 }
 
 // HostText returns the name of the member or of the external node.

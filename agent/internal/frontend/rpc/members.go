@@ -112,7 +112,7 @@ func (c *conn) filterMembers(_ uint64, req api.MembersFilteredRequest) answer {
 	}
 	snap, _ := source()
 
-	f, err := newMemberFilter(req)
+	f, err := newMemberFilter(req, snap)
 	if err != nil {
 		// Serf closes the connection here, but its clients also accept an error.
 		c.srv.cfg.Logger.Warn(err.Error())
@@ -140,16 +140,16 @@ func (c *conn) filterMembers(_ uint64, req api.MembersFilteredRequest) answer {
 		if req.NoServices {
 			m.Registered = nil
 		} else if req.Service != "" {
-			m.Registered = instancesOf(req.Service, m.Registered)
+			m.Registered = instancesOf(f.service, m.Registered)
 		}
 	}
 	return answer{body: resp}
 }
 
 // instancesOf returns the instances of one service, in a new list.
-func instancesOf(name string, all []service.Instance) (found []service.Instance) {
+func instancesOf(wanted service.Query, all []service.Instance) (found []service.Instance) {
 	for i := range all {
-		if all[i].Name == name {
+		if wanted.Selects(all[i].Name) {
 			found = append(found, all[i])
 		}
 	}
@@ -157,8 +157,8 @@ func instancesOf(name string, all []service.Instance) (found []service.Instance)
 }
 
 // offers reports whether a member has registered a service, or publishes it in its tags.
-func offers(m *view.Member, name string) bool {
-	named := func(i service.Instance) bool { return i.Name == name }
+func offers(m *view.Member, wanted service.Query) bool {
+	named := func(i service.Instance) bool { return wanted.Selects(i.Name) }
 	if slices.ContainsFunc(m.Registered, named) {
 		return true
 	}
@@ -170,7 +170,7 @@ func offers(m *view.Member, name string) bool {
 type memberFilter struct {
 	name, status *regexp.Regexp // nil: any
 	tags         []tagFilter
-	service      string // "": any
+	service      service.Query // without a name: any
 }
 
 type tagFilter struct {
@@ -178,8 +178,10 @@ type tagFilter struct {
 	expr *regexp.Regexp
 }
 
-func newMemberFilter(req api.MembersFilteredRequest) (f memberFilter, err error) {
-	f.service = req.Service
+func newMemberFilter(req api.MembersFilteredRequest, snap *view.Snapshot) (f memberFilter, err error) {
+	if req.Service != "" {
+		f.service = snap.Query(req.Service)
+	}
 	if req.Name != "" {
 		if f.name, err = wholeMatch(req.Name); err != nil {
 			return f, err
@@ -215,7 +217,7 @@ func wholeMatch(expr string) (*regexp.Regexp, error) {
 }
 
 func (f *memberFilter) all() bool {
-	return f.name == nil && f.status == nil && len(f.tags) == 0 && f.service == ""
+	return f.name == nil && f.status == nil && len(f.tags) == 0 && f.service.Name == ""
 }
 
 func (f *memberFilter) match(m *view.Member) bool {
@@ -225,7 +227,7 @@ func (f *memberFilter) match(m *view.Member) bool {
 	if f.status != nil && !f.status.MatchString(m.Status.String()) {
 		return false
 	}
-	if f.service != "" && !offers(m, f.service) {
+	if f.service.Name != "" && !offers(m, f.service) {
 		return false
 	}
 	return !slices.ContainsFunc(f.tags, func(t tagFilter) bool { return !t.expr.MatchString(m.Tags[t.tag]) })

@@ -71,6 +71,8 @@ func (c *conn) streamChanges(ctx context.Context, seq uint64, members feed, req 
 // selection has the services of a watch.
 type selection struct {
 	names map[string]bool // nil means all
+	// lowerNames has the names in lower case if the watch asks for any case.
+	lowerNames map[string]bool
 	// failover is compared without case, because the instance of a tag such as role=WEB gets the
 	// priority of these services.
 	failover []string
@@ -80,15 +82,18 @@ func newSelection(req api.WatchRequest) selection {
 	if req.AllServices {
 		return selection{}
 	}
-	s := selection{names: map[string]bool{}, failover: req.Failover}
+	s := selection{names: map[string]bool{}, lowerNames: map[string]bool{}, failover: req.Failover}
 	for _, name := range req.Services {
 		s.names[name] = true
+		if req.AnyCase {
+			s.lowerNames[strings.ToLower(name)] = true
+		}
 	}
 	return s
 }
 
 func (s selection) has(i *service.Instance) bool {
-	if s.names == nil || s.names[i.Name] {
+	if s.names == nil || s.names[i.Name] || s.lowerNames[strings.ToLower(i.Name)] {
 		return true
 	}
 	return slices.ContainsFunc(s.failover, func(name string) bool { return strings.EqualFold(name, i.Name) })

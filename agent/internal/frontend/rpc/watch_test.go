@@ -384,3 +384,23 @@ func TestClientsReadALargeCatalog(t *testing.T) {
 		}
 	})
 }
+
+func TestWatchOfAnyCase(t *testing.T) {
+	t.Parallel()
+	m := newMember("a", "10.0.0.1")
+	m.Registered = []service.Instance{{ID: "1", Name: "Web"}, {ID: "2", Name: "db"}, {ID: "3", Name: "web"}}
+	for _, watch := range []bool{true, false} {
+		synctest.Test(t, func(t *testing.T) {
+			s := serve(t, rpc.Config{}, watchBackend(watch, m))
+			l := &link{Watcher: client.NewWatcher(client.WatcherConfig{
+				Client: client.Config{Dialer: s.Dial}, Services: []string{"WEB"}, AnyCase: true,
+			})}
+			go func() { _ = l.Run(t.Context()) }()
+
+			v := l.await(func(v client.View) bool { return v.Connected })
+			if got := v.Members[0].Registered; len(got) != 2 || got[0].ID != "1" || got[1].ID != "3" {
+				t.Errorf("watch %t: got %+v", watch, got)
+			}
+		})
+	}
+}

@@ -4,10 +4,12 @@ import (
 	"errors"
 	"net"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/gossip/gossip/agent/internal/view"
+	"github.com/gossip/gossip/agent/service"
 )
 
 // targetGroup is an instance in the format of Prometheus's HTTP discovery
@@ -17,28 +19,35 @@ type targetGroup struct {
 	Labels  map[string]string `json:"labels"`
 }
 
-// targets returns the instances of a service that have a port, as targets for Prometheus. It includes
-// those of failed members, so that Prometheus notices that their metrics are missing.
+// targets returns the instances of the named services that have a port, as targets for Prometheus. It
+// includes those of failed members, so that Prometheus notices that their metrics are missing.
 func (s *session) targets(r *http.Request) (any, error) {
-	name := r.FormValue("service")
-	if name == "" {
+	names := r.URL.Query()["service"]
+	if len(names) == 0 || slices.Contains(names, "") {
 		return nil, errors.New("name a service: ?service=NAME")
 	}
-	if err := s.backend.SeeServices(name); err != nil {
+	if err := s.backend.SeeServices(names...); err != nil {
 		return nil, err
 	}
-	if c := s.view.Load().Confidence; !c.Synced { // after an error, Prometheus keeps its previous targets
+	snap := s.view.Load()
+	if c := snap.Confidence; !c.Synced { // after an error, Prometheus keeps its previous targets
 		return nil, errors.New(c.Distrust())
 	}
 
+	var wanted []service.Query
+	for _, name := range names {
+		wanted = append(wanted, snap.Query(name))
+	}
+
 	groups := []targetGroup{}
-	for _, m := range s.view.Load().Nodes() {
+	for _, m := range snap.Nodes() {
 		if m.Status == view.StatusLeft || m.Status == view.StatusNone {
 			continue
 		}
 		services, _ := m.Instances() // the DNS server logs tags that cannot be read
 		for _, i := range services {
-			if i.Name != name || i.Port == 0 {
+			selected := slices.ContainsFunc(wanted, func(q service.Query) bool { return q.Selects(i.Name) })
+			if !selected || i.Port == 0 {
 				continue
 			}
 

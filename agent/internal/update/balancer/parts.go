@@ -72,8 +72,12 @@ func (b *Balancers) Parts(name string) (parts []Part) {
 		}
 
 		for _, announced := range announcementOf(b.cfg.Store.Get(key)).Parts {
+			if !b.selects(announced.Service, name) {
+				continue
+			}
+			announced.Service = name // as the instances spell it
 			id := fmt.Sprintf("%q", announced)
-			if announced.Service != name || seen[id] {
+			if seen[id] {
 				continue
 			}
 			if part, err := NewPart(member, announced); err == nil { // Attach has refused invalid parts

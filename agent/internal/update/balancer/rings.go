@@ -42,11 +42,24 @@ func (b *Balancers) Rings() (r Rings) {
 			part, err := NewPart(member, announced.Part)
 			inScope := slices.Contains(a.Services, announced.Part.Service) // only these were checked against its token
 			if err == nil && inScope {
+				part.selector.Name = b.ownSpelling(announced.Part.Service)
 				r.list = append(r.list, ring{part, announced.DrainTimeout})
 			}
 		}
 	}
 	return r
+}
+
+// ownSpelling returns the name under which this agent has the service that a load balancer has announced.
+func (b *Balancers) ownSpelling(announced string) string {
+	if self, listed := b.cfg.View.Load().Member(b.cfg.Self); listed {
+		for _, i := range self.Registered {
+			if b.selects(announced, i.Name) {
+				return i.Name
+			}
+		}
+	}
+	return announced
 }
 
 // KeysMoveAfter returns how long an instance of this agent can drain before the first ring moves its
