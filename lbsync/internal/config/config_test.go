@@ -406,3 +406,16 @@ func FuzzParse(f *testing.F) {
 		}
 	})
 }
+
+func TestTwoSpellingsStaySeparate(t *testing.T) {
+	t.Parallel()
+	cfg, _, err := parse(t, "lbsync.hcl", minimal+"\nservice \"Web\" {}\nservice \"db\" {}\n")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, s := range cfg.Services {
+		if s.Spec.ExactCase != (s.Name != "db") {
+			t.Errorf("%s: got %t", s.Name, s.Spec.ExactCase)
+		}
+	}
+}

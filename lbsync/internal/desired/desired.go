@@ -53,6 +53,9 @@ type Spec struct {
 	// Published is the service that a member must publish in its tags (see package
 	// agent/service). If empty, only Tags select.
 	Published string
+	// ExactCase is service.Query.Exact for Published. The configuration sets it if another service
+	// has the name in another case, and Spelled if a member has the exact one.
+	ExactCase bool
 	// Tags of the member must all match.
 	Tags []Match
 	// Filter selects the instances of the member.
@@ -200,6 +203,7 @@ func Evaluate(spec Spec, members []api.Member) Result {
 
 // evaluate computes the servers from some members of the index, which are sorted by name.
 func (x *Index) evaluate(spec Spec, candidates []*api.Member) Result {
+	spec = x.spelled(spec)
 	res := Result{Members: x.absence, Alive: x.alive, Unfit: map[string]instance.Ask{}}
 	usedNames := map[string]bool{}
 	for _, candidate := range candidates {
@@ -379,14 +383,15 @@ func published(spec Spec, m api.Member) ([]service.Instance, error) {
 	}
 	instances, err := service.Instances(m.Tags, registered)
 
-	// Keep the instances with this name. As in DNS, a tag role=Web also matches the service web,
-	// but only if no instance has the exact name: both servers would be named after the member.
+	// Keep the instances with this name. As in DNS, Web also matches the service web, and a tag role=Web
+	// does even with ExactCase. But not if an instance of this member has the exact name: both servers
+	// would be named after the member.
 	exact := slices.ContainsFunc(instances, func(i service.Instance) bool { return i.Name == name })
 	role := m.Tags["role"]
 	matching := instances[:0]
 	for _, i := range instances {
-		matchesByRole := !exact && i.Name == role && strings.EqualFold(role, name)
-		if i.Name == name || matchesByRole {
+		anyCase := (spec.Published != "" && !spec.ExactCase) || i.Name == role
+		if (service.Query{Name: name, Exact: exact || !anyCase}).Selects(i.Name) {
 			matching = append(matching, i)
 		}
 	}

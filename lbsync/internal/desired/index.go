@@ -83,7 +83,7 @@ func (x *Index) ownerOf(m api.Member) *api.Member {
 // offerers are members by the services that they may offer, in the order in which they were added.
 type offerers struct {
 	all       []*api.Member
-	byService map[string][]*api.Member // by the name in lower case, because the tag role ignores case
+	byService map[string][]*api.Member // by the name in lower case, because the case may not count
 }
 
 func (o *offerers) add(m *api.Member) {
@@ -132,7 +132,9 @@ type Changes struct {
 }
 
 // Affect reports whether the result of Evaluate can differ.
-func (c Changes) Affect(spec Spec) bool { return c.roster || len(c.members.of(spec)) > 0 }
+func (c Changes) Affect(spec Spec) bool {
+	return c.roster || len(c.members.of(spec)) > 0 || (len(spec.Tags) > 0 && c.respell(spec))
+}
 
 // Update returns the index of a newer list, and what has changed. x may be nil.
 func (x *Index) Update(members []api.Member) (*Index, Changes) {

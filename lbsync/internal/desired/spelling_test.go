@@ -32,6 +32,11 @@ func TestCaseCountsOnlyIfAMemberHasTheExactName(t *testing.T) {
 		}
 	}
 
+	separate := webSpec
+	separate.ExactCase = true
+	if got := summary(desired.Evaluate(separate, []api.Member{other})); got != "" {
+		t.Errorf("beside a block for Web, web has the servers %q", got)
+	}
 	if got := desired.ServerNames(webSpec, other, []string{"Web"}); !slices.Equal(got, []string{"a"}) {
 		t.Errorf("a drain concerns the servers %q", got)
 	}

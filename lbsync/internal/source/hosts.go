@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/netip"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -51,7 +52,7 @@ func (h *Hosts) Complete(members []api.Member) []api.Member {
 	for n, m := range members {
 		for k, i := range m.Registered {
 			unresolved := i.Address != "" && len(i.Resolved) == 0
-			if !unresolved || !slices.Contains(h.services, i.Name) || net.ParseIP(i.Address) != nil {
+			if !unresolved || !h.follows(i.Name) || net.ParseIP(i.Address) != nil {
 				continue
 			}
 			if len(used) == 0 { // the first change
@@ -70,6 +71,10 @@ func (h *Hosts) Complete(members []api.Member) []api.Member {
 	}
 	h.addrs = used
 	return members
+}
+
+func (h *Hosts) follows(name string) bool {
+	return slices.ContainsFunc(h.services, func(configured string) bool { return strings.EqualFold(configured, name) })
 }
 
 // Run resolves the names until ctx ends. It calls changed if a name has other addresses.

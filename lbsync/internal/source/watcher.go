@@ -81,6 +81,7 @@ func New(cfg *config.Config, log *slog.Logger) *Watcher {
 	return &Watcher{Watcher: client.NewWatcher(client.WatcherConfig{
 		Client:   clientConfig(cfg.Source),
 		Services: Services(cfg),
+		AnyCase:  true,
 		Require:  Required(cfg),
 		External: true,
 		Failover: Failovers(cfg),
