@@ -16,14 +16,21 @@ type InstanceFilter struct {
 	Draining bool             // include draining instances
 }
 
+// query returns which services the name of the filter means among all members of a view.
+func (f InstanceFilter) query(members []Member) service.Query {
+	spells := func(m Member) bool { return service.Spells(f.Name, m.Tags, m.Services) }
+	return service.Query{Name: f.Name, Exact: slices.ContainsFunc(members, spells)}
+}
+
 // instances returns one Member for each selected instance, so a member can appear several times.
 // The result is never nil.
-func (f InstanceFilter) instances(members []Member) []Member {
+func (f InstanceFilter) instances(members []Member, named service.Query) []Member {
+	f.Name = "" // named compares it
 	var candidates []service.Candidate
 	var owners []Member // owners[n] has the instance candidates[n]
 	for _, m := range members {
 		for _, i := range m.Services {
-			if f.Matches(m.Node, i) {
+			if (named.Name == "" || named.Selects(i.Name)) && f.Matches(m.Node, i) {
 				candidates = append(candidates, service.Candidate{Node: m.Node, Instance: i})
 				owners = append(owners, m)
 			}
