@@ -7,6 +7,7 @@ import (
 	"sort"
 
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/system/pipeline"
 )
 
 // call sends a request and returns the response. If the agent returns an error and a response,
@@ -133,6 +134,25 @@ func (c *Client) Respond(ctx context.Context, id uint64, payload []byte) error {
 func (c *Client) Coordinate(ctx context.Context, node string) (coord api.Coordinate, ok bool, err error) {
 	resp, err := call[api.CoordinateResponse](ctx, c, api.CommandGetCoordinate, api.CoordinateRequest{Node: node})
 	return resp.Coord, resp.Ok, err
+}
+
+// Coordinates is Coordinate for many members, without a round trip for each. The result lacks the
+// members for which the agent has none.
+func (c *Client) Coordinates(ctx context.Context, nodes []string) (map[string]api.Coordinate, error) {
+	answers, err := pipeline.Map(nodes, func(node string) (api.CoordinateResponse, error) {
+		return call[api.CoordinateResponse](ctx, c, api.CommandGetCoordinate, api.CoordinateRequest{Node: node})
+	})
+	if err != nil {
+		return nil, err
+	}
+
+	found := map[string]api.Coordinate{}
+	for n, answer := range answers {
+		if answer.Ok {
+			found[nodes[n]] = answer.Coord
+		}
+	}
+	return found, nil
 }
 
 // InstallKey adds a gossip key, in standard base64, to the keyring of every member. If members fail,

@@ -25,17 +25,8 @@ func (a *Agent) Coordinates(ctx context.Context, nodes []string) (self string, f
 		}
 		self = stats["agent"]["name"]
 
-		found = map[string]api.Coordinate{}
-		for _, node := range append([]string{self}, nodes...) {
-			coordinate, ok, err := c.Coordinate(ctx, node)
-			if err != nil {
-				return err
-			}
-			if ok {
-				found[node] = coordinate
-			}
-		}
-		return nil
+		found, err = c.Coordinates(ctx, append([]string{self}, nodes...))
+		return err
 	})
 	return self, found, err
 }

@@ -174,11 +174,12 @@ func (f *statusFacts) readRest(ctx context.Context, cfg *statusConfig) {
 		})
 	})
 	asking.Go(func() {
-		f.deploys = ask(ctx, cfg, func(cl *client.Client) ([]api.DeployStatus, error) { return cl.DeployList(ctx) })
-		f.uncounted = readUncounted(ctx, cfg, f.deploys.value)
+		f.rollouts = ask(ctx, cfg, func(cl *client.Client) ([]api.Rollout, error) { return readRollouts(ctx, cl) })
+		f.deployed = readDeployed(ctx, cfg, f.stats, f.rollouts)
 	})
 
-	f.rollouts = ask(ctx, cfg, func(cl *client.Client) ([]api.Rollout, error) { return readRollouts(ctx, cl) })
-	f.deployed = readDeployed(ctx, cfg, f.stats, f.rollouts)
+	// readUncounted comes last, because it can leave requests on a shared connection.
+	f.deploys = ask(ctx, cfg, func(cl *client.Client) ([]api.DeployStatus, error) { return cl.DeployList(ctx) })
+	f.uncounted = readUncounted(ctx, cfg, f.deploys.value)
 	asking.Wait()
 }

@@ -3,6 +3,7 @@ package statuscmd
 import (
 	"context"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
@@ -12,6 +13,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/deploy/findings"
 	"github.com/gossip/gossip/agent/internal/deploy/rollout"
 	"github.com/gossip/gossip/agent/internal/system/phrase"
+	"github.com/gossip/gossip/agent/internal/system/pipeline"
 )
 
 // This file reads and reports the parts of 'gossip status' that are about deploys.
@@ -46,49 +48,69 @@ func readUncounted(ctx context.Context, cfg *statusConfig, services []api.Deploy
 	ctx, cancel := context.WithTimeout(ctx, problems.StoresWait)
 	defer cancel()
 
-	const atOnce = 8                       // connections
-	names := make([]string, len(services)) // each goroutine sets its own element, or leaves it empty
-	asking := requestGroup{serial: cfg.shared != nil}
-	slots := make(chan struct{}, atOnce)
-	for i, s := range services {
-		if !s.Balanced {
-			continue
+	var balanced []string
+	for _, s := range services {
+		if s.Balanced {
+			balanced = append(balanced, s.Service)
 		}
-		slots <- struct{}{}
-		asking.Go(func() {
-			defer func() { <-slots }()
-			a := ask(ctx, cfg, func(cl *client.Client) (api.RequestsResponse, error) {
-				return cl.Requests(ctx, api.RequestsRequest{Service: s.Service})
-			})
-			noneCounted := a.value.Uncounted != "" && len(a.value.Instances) == 0
-			if a.err != nil || noneCounted {
-				names[i] = s.Service
-			}
-		})
+	}
+	if len(balanced) == 0 {
+		return nil
 	}
 
+	// The agent asks the load balancers for one request of a connection after the other, so the
+	// services are spread over several connections.
+	const connections = 8
+	groups := slices.Collect(slices.Chunk(balanced, (len(balanced)+connections-1)/connections))
+	if cfg.shared != nil {
+		groups = [][]string{balanced}
+	}
+
+	uncounted := make([][]string, len(groups))
+	var asking sync.WaitGroup
+	for n, names := range groups {
+		asking.Go(func() { uncounted[n] = askUncounted(ctx, cfg, names) })
+	}
 	asking.Wait()
-	return slices.DeleteFunc(names, func(name string) bool { return name == "" })
+	return slices.Concat(uncounted...)
+}
+
+// askUncounted is readUncounted for one connection.
+func askUncounted(ctx context.Context, cfg *statusConfig, names []string) (uncounted []string) {
+	counted := ask(ctx, cfg, func(cl *client.Client) ([]bool, error) {
+		return pipeline.Map(names, func(name string) (bool, error) {
+			resp, err := cl.Requests(ctx, api.RequestsRequest{Service: name})
+			noneCounted := resp.Uncounted != "" && len(resp.Instances) == 0
+			return err == nil && !noneCounted, nil
+		})
+	})
+	for n, name := range names {
+		if counted.err != nil || !counted.value[n] {
+			uncounted = append(uncounted, name)
+		}
+	}
+	return uncounted
 }
 
 // readRollouts lists all rollouts, newest first. Those that have not ended get their members and
 // values. If the latest rollout of a key was rolled back, it gets its members.
 func readRollouts(ctx context.Context, cl *client.Client) ([]api.Rollout, error) {
 	list, err := cl.RolloutList(ctx, "")
-	listed := map[string]bool{}
-	for i := 0; i < len(list) && err == nil; i++ {
-		r := list[i]
-		latestRolledBack := r.State == api.RolloutRolledBack && !listed[r.Key]
-		if !r.State.Ended() || latestRolledBack {
-			list[i], err = cl.RolloutStatus(ctx, api.RolloutStatusRequest{
-				Key:    r.Key,
-				ID:     r.ID,
-				Values: !r.State.Ended(),
-			})
-		}
-		listed[r.Key] = true
+	if err != nil {
+		return nil, err
 	}
-	return list, err
+
+	latest := map[string]string{} // the ID for each key
+	for _, r := range slices.Backward(list) {
+		latest[r.Key] = r.ID
+	}
+	return pipeline.Map(list, func(r api.Rollout) (api.Rollout, error) {
+		latestRolledBack := r.State == api.RolloutRolledBack && latest[r.Key] == r.ID
+		if r.State.Ended() && !latestRolledBack {
+			return r, nil
+		}
+		return cl.RolloutStatus(ctx, api.RolloutStatusRequest{Key: r.Key, ID: r.ID, Values: !r.State.Ended()})
+	})
 }
 
 // readDeployed returns the stable values of the keys that are protected or have rollouts, sorted. A
@@ -113,17 +135,13 @@ func readDeployed(
 	slices.Sort(keys)
 
 	onlyReleases := stats["gossip"][access.StatLevel] == access.Discover
-	return ask(ctx, cfg, func(cl *client.Client) (list []api.Entry, _ error) {
-		for _, key := range slices.Compact(keys) {
+	return ask(ctx, cfg, func(cl *client.Client) ([]api.Entry, error) {
+		return pipeline.Map(slices.Compact(keys), func(key string) (api.Entry, error) {
 			e, ok, err := readEntry(ctx, cl, key, !onlyReleases || phrase.Service(key) != "")
-			if err != nil {
-				return nil, err
-			}
 			e.Key = key
 			e.Deleted = !ok
-			list = append(list, e)
-		}
-		return list, nil
+			return e, err
+		})
 	})
 }
 

@@ -2,10 +2,12 @@ package statuscmd
 
 import (
 	"context"
+	"maps"
 	"slices"
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/client"
+	"github.com/gossip/gossip/agent/internal/system/pipeline"
 )
 
 // readPlain returns problems.Stores.Plain: for each key that is the only one whose handler fails on
@@ -13,9 +15,15 @@ import (
 func readPlain(ctx context.Context, cl *client.Client, members []api.KVMember) map[string]bool {
 	plain := map[string]bool{}
 	for _, m := range members {
-		if _, known := plain[m.FailingKey]; !known && m.Failing == 1 {
-			plain[m.FailingKey] = isPlainKey(ctx, cl, m.FailingKey)
+		if m.Failing == 1 {
+			plain[m.FailingKey] = false
 		}
+	}
+
+	keys := slices.Collect(maps.Keys(plain))
+	results, _ := pipeline.Map(keys, func(key string) (bool, error) { return isPlainKey(ctx, cl, key), nil })
+	for n, key := range keys {
+		plain[key] = results[n]
 	}
 	return plain
 }
@@ -30,6 +38,6 @@ func isPlainKey(ctx context.Context, cl *client.Client, key string) bool {
 	if rollouts, err := cl.RolloutList(ctx, key); err != nil || len(rollouts) > 0 {
 		return false
 	}
-	protected, err := cl.KVProtected(ctx, api.KVProtectedRequest{})
+	protected, err := cl.KVProtected(ctx, api.KVProtectedRequest{Prefix: key})
 	return err == nil && !slices.Contains(protected, key)
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/gossip/gossip/agent/client"
 	"github.com/gossip/gossip/agent/internal/cli"
 	"github.com/gossip/gossip/agent/internal/cli/output"
+	"github.com/gossip/gossip/agent/internal/system/pipeline"
 )
 
 func kvWatchCommand() *cli.Command {
@@ -88,22 +89,30 @@ func addDeletions(
 		exists[e.Key] = true
 	}
 
+	var gone []string
 	for key, old := range known {
-		if exists[key] || old.Deleted {
-			continue
+		if !exists[key] && !old.Deleted {
+			gone = append(gone, key)
 		}
+	}
+	deletions, err := pipeline.Map(gone, func(key string) (*api.Entry, error) {
 		history, err := cl.KVHistory(ctx, key)
-		if err != nil {
-			return nil, err
-		}
-
 		switch {
+		case err != nil:
+			return nil, err
 		case len(history) > 0 && history[0].Deleted: // the newest version is a tombstone
-			entries = append(entries, history[0])
-		case len(history) == 0 || history[0].Version <= old.Version: // gone without a tombstone
-			entries = append(entries, api.Entry{Key: key, Time: time.Now(), Deleted: true})
-		default:
-			// The key has been written again meanwhile.
+			return new(history[0]), nil
+		case len(history) == 0 || history[0].Version <= known[key].Version: // gone without a tombstone
+			return &api.Entry{Key: key, Time: time.Now(), Deleted: true}, nil
+		}
+		return nil, nil // the key has been written again meanwhile
+	})
+	if err != nil {
+		return nil, err
+	}
+	for _, e := range deletions {
+		if e != nil {
+			entries = append(entries, *e)
 		}
 	}
 

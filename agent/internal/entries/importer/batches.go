@@ -9,6 +9,7 @@ import (
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/client"
+	"github.com/gossip/gossip/agent/internal/system/pipeline"
 )
 
 // Limits of one request. Agents accept 1 MiB, and each entry has up to 180 bytes of field names
@@ -61,12 +62,15 @@ func WriteWhenAllowed(ctx context.Context, cl *client.Client, req api.KVWriteReq
 func (p *Plan) WriteBatch(
 	ctx context.Context, cl *client.Client, batch []api.Entry, req api.KVWriteRequest,
 ) (api.KVWriteResponse, error) {
+	var marks []string
 	for _, e := range batch {
 		w := api.KVWrite{Key: e.Key, Value: e.Value, Flags: e.Flags, Protect: e.Protected, Delete: e.Deleted}
 		if p.Versions != nil { // write only if the key still has the version that the plan has seen
 			w.If = new(p.Versions[e.Key])
 		}
-		if !onlyMark(e) {
+		if onlyMark(e) {
+			marks = append(marks, e.Key)
+		} else {
 			req.Writes = append(req.Writes, w)
 		}
 	}
@@ -76,17 +80,16 @@ func (p *Plan) WriteBatch(
 		return resp, err
 	}
 
-	for _, e := range batch {
-		if !onlyMark(e) {
-			continue
-		}
-		mark, err := cl.KVProtect(ctx, api.KVProtectRequest{Key: e.Key})
+	// Each mark waits for the members, and for the marks before it.
+	answers, err := pipeline.Map(marks, func(key string) (api.KVProtectResponse, error) {
+		waiting, cancel := context.WithTimeout(ctx, confirmTimeout)
+		defer cancel()
+		return cl.KVProtect(waiting, api.KVProtectRequest{Key: key})
+	})
+	for _, mark := range answers {
 		resp.Warnings = append(resp.Warnings, mark.Warnings...)
-		if err != nil {
-			return resp, err
-		}
 	}
-	return resp, nil
+	return resp, err
 }
 
 // confirmTimeout limits the wait for one batch. The agent gives up much sooner, unless a member is
