@@ -4,6 +4,7 @@ package provider
 
 import (
 	"encoding/json"
+	"flag"
 	"fmt"
 	"maps"
 	"os"
@@ -16,6 +17,7 @@ import (
 
 	"github.com/gossip/gossip/agent"
 	"github.com/gossip/gossip/agent/agenttest"
+	"github.com/gossip/gossip/agent/agenttest/slowlink"
 	"github.com/gossip/gossip/agent/api"
 )
 
@@ -50,7 +52,10 @@ var scaleBlocks = map[string]string{
 type cost struct {
 	bytes int64
 	cpu   time.Duration
+	link  slowlink.Cost
 }
+
+var scaleRoundTrip = flag.Duration("round-trip", 0, "between the provider and its agent in TestPlanGrowsLinearly")
 
 // With ten times the blocks and objects, a plan costs at most twelve times as much. The test is not
 // parallel, because it measures the processor time of this process. Run it with -v for the figures.
@@ -68,6 +73,7 @@ func TestPlanGrowsLinearly(t *testing.T) {
 	})
 	other := agenttest.Dial(t, agents[0])
 	m := startMeter(t, agents[0].RPCAddr())
+	link := slowlink.Start(t, m.addr)
 
 	// The applies change the agent, as by a second key, so all precede the first plan.
 	fillCatalog(t, other, 0, 1)
@@ -75,7 +81,10 @@ func TestPlanGrowsLinearly(t *testing.T) {
 	workspaces := map[string]*workspace{}
 	kinds := slices.Sorted(maps.Keys(scaleBlocks))
 	for _, kind := range kinds {
-		workspaces[kind] = newScaleWorkspace(t, kind, "GOSSIP_RPC_ADDR="+m.addr, "TF_VAR_peer="+agents[1].GossipAddr())
+		applied := link.Measure(*scaleRoundTrip, func() {
+			workspaces[kind] = newScaleWorkspace(t, kind, "GOSSIP_RPC_ADDR="+link.Addr, "TF_VAR_peer="+agents[1].GossipAddr())
+		})
+		t.Logf("%-24s first block: %v", kind, applied)
 	}
 
 	small := map[string]cost{}
@@ -92,8 +101,8 @@ func TestPlanGrowsLinearly(t *testing.T) {
 
 			m.bytes.Store(0)
 			before := processorTime(t)
-			w.Run(t, "plan", fmt.Sprint("-var=n=", n))
-			got := cost{m.bytes.Load(), processorTime(t) - before}
+			planned := link.Measure(*scaleRoundTrip, func() { w.Run(t, "plan", fmt.Sprint("-var=n=", n)) })
+			got := cost{m.bytes.Load(), processorTime(t) - before, planned}
 
 			first, measured := small[kind]
 			if !measured {
@@ -101,7 +110,8 @@ func TestPlanGrowsLinearly(t *testing.T) {
 				continue
 			}
 			t.Logf("%-24s %8d and %8d bytes, %.2f and %.2f s", kind, first.bytes, got.bytes, first.cpu.Seconds(), got.cpu.Seconds())
-			if got.bytes > 12*first.bytes || got.cpu > 12*first.cpu {
+			t.Logf("| %-24s | %v | %v |", kind, first.link, got.link)
+			if got.bytes > 12*first.bytes || got.cpu > 12*first.cpu || got.link.Requests > 12*first.link.Requests {
 				t.Errorf("%s grows more than twelve-fold", kind)
 			}
 		}
