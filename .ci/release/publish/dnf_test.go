@@ -4,6 +4,7 @@ package main
 
 import (
 	"os"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -62,4 +63,28 @@ func TestDnfUpgradeFailsWithoutSignature(t *testing.T) {
 
 	edit(t, dir, dnf.index, func(index []byte) []byte { return append(index, '\n') })
 	wantError(t, runDnf(t, host, url, keyOf(dir), "upgrade --refresh gossip"), dnf.badSignature)
+}
+
+// dnf must forget its copy of the key, which has the old date of expiry.
+func TestManualDeletesTheKeyOfDnf(t *testing.T) {
+	t.Parallel()
+	needDnf(t)
+	dir, host := published(t, "1.0.0"), t.TempDir()
+	url := serve(t, dir)
+	check(t, runDnf(t, host, url, keyOf(dir), "install gossip"))
+	copies := func() []string {
+		found, _ := filepath.Glob(filepath.Join(host, "var/cache/*dnf*/gossip-*/pubring"))
+		return found
+	}
+	if len(copies()) == 0 {
+		t.Fatal("dnf has no copy of the key where the manual expects it")
+	}
+
+	step := strings.NewReplacer("sudo ", "", " /var/", " ./var/").Replace(block(t, "reference/repository", "/var/cache/dnf"))
+	_, err := shell(host, step)
+	check(t, err)
+	if left := copies(); len(left) > 0 {
+		t.Errorf("the step has left %s", left)
+	}
+	check(t, runDnf(t, host, url, keyOf(dir), "upgrade --refresh gossip"))
 }
