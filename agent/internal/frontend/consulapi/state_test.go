@@ -9,8 +9,13 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
+	"time"
 
+	"github.com/gossip/gossip/agent/internal/access"
+	"github.com/gossip/gossip/agent/internal/backend"
 	"github.com/gossip/gossip/agent/internal/view"
 	"github.com/gossip/gossip/agent/service"
 )
@@ -149,4 +154,46 @@ func BenchmarkChangeWithWatcher(b *testing.B) {
 			}
 		})
 	}
+}
+
+// countedLists counts how often the services of the agent are listed.
+type countedLists struct {
+	Backend
+	lists *atomic.Int64
+}
+
+func (b countedLists) LocalServices() ([]backend.LocalService, error) {
+	b.lists.Add(1)
+	return b.Backend.LocalServices()
+}
+
+func TestOtherMembersCostAWatcherOfALocalServiceNothing(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f := newFixture(t)
+		f.put("agent/service/register", `{"Name":"web"}`)
+		hash := f.get("agent/service/web").head.Get("X-Consul-ContentHash")
+
+		var lists atomic.Int64
+		open := f.cfg.Open
+		f.cfg.Open = func(c access.Caller) Backend { return countedLists{open(c), &lists} }
+		answered := make(chan response)
+		go func() { answered <- f.get("agent/service/web?hash=" + hash) }()
+		synctest.Wait()
+
+		before := lists.Load()
+		for i := range 10 {
+			f.member(fmt.Sprint("other", i), view.StatusAlive, nil)
+			synctest.Wait()
+		}
+		if n := lists.Load() - before; n > 0 {
+			t.Errorf("the services were listed %d times", n)
+		}
+
+		start := time.Now()
+		f.put("agent/service/register", `{"Name":"web","Port":81}`)
+		if r := <-answered; !strings.Contains(r.body, `"Port":81`) || time.Since(start) > time.Second {
+			t.Errorf("got %s after %v", r.body, time.Since(start))
+		}
+	})
 }
