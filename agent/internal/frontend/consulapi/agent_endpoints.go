@@ -1,6 +1,7 @@
 package consulapi
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -16,6 +17,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/backend"
 	"github.com/gossip/gossip/agent/internal/registry/definition"
 	"github.com/gossip/gossip/agent/internal/system/atomicfile"
+	"github.com/gossip/gossip/agent/internal/view"
 	"github.com/gossip/gossip/agent/service"
 )
 
@@ -202,7 +204,7 @@ func (s *Server) agentService(q *query) (answer, error) {
 	defer cancel()
 
 	for {
-		_, newer := q.view.Watch() // each change of a service also changes the view
+		own, _ := q.ownMember() // each change of a service also changes it
 		r, err := q.find(q.arg)
 		if err != nil {
 			return answer{}, err
@@ -213,13 +215,28 @@ func (s *Server) agentService(q *query) (answer, error) {
 			return answer{body: shape, hash: shape.ContentHash}, nil
 		}
 
+		// If only the wait time is over, the next round sends the unchanged service.
+		q.awaitOwnChange(ctx, own)
+		if q.Context().Err() != nil {
+			return answer{}, errGone
+		}
+	}
+}
+
+// ownMember returns the member of this agent, or nil, and a channel that the next view closes.
+func (q *query) ownMember() (*view.Member, <-chan struct{}) {
+	snap, newer := q.view.Watch()
+	own, _ := snap.Member(snap.Local)
+	return own, newer
+}
+
+// awaitOwnChange waits until the member of this agent differs from an earlier one, or until ctx ends.
+func (q *query) awaitOwnChange(ctx context.Context, earlier *view.Member) {
+	for own, newer := q.ownMember(); own == earlier; own, newer = q.ownMember() {
 		select {
-		case <-newer: // compare again
+		case <-newer:
 		case <-ctx.Done():
-			// If only the wait time is over, the next round sends the unchanged service.
-			if q.Context().Err() != nil {
-				return answer{}, errGone
-			}
+			return
 		}
 	}
 }
