@@ -252,3 +252,12 @@ func TestDrainOfAShutdown(t *testing.T) {
 		hosts[1].await("service ls -all -format=json cache", `"shutting_down": true`)
 	})
 }
+
+// The last release ignores an instance whose usual tags have a no-break space.
+func TestLastReleaseListsAnInstanceWithSpecialSpaces(t *testing.T) {
+	t.Parallel()
+	hosts := newCluster(t, nil, tree, previous)
+	hosts[0].cli("service", "register", "-name", "spaced", "-port", "80", "-tag", "a\u00a0b").ok(t)
+	hosts[0].await("service ls -all -format=json spaced", "a\u00a0b")
+	hosts[1].await("service ls -all -format=json spaced", `"a b"`)
+}

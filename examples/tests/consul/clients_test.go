@@ -168,3 +168,27 @@ func TestNode(t *testing.T) {
 		t.Errorf("%d requests for two watches and four changes", got)
 	}
 }
+
+// One odd tag must not end consul-template, and a doubled slash must not give the default.
+func TestConsulTemplateWithOddNames(t *testing.T) {
+	a := start(t)
+	a.register(0, "web-1")
+	_, err := a.client(0).KV().Put(&api.KVPair{Key: "app/workers", Value: []byte("8")}, nil)
+	must(t, err)
+	nodes, _, err := a.client(0).Catalog().Nodes(nil)
+	must(t, err)
+	must(t, exec.Command(process.Gossip(t), "tags", "-rpc-addr", nodes[0].Address+":7373", "-set", "role=web,db").Run())
+	until(t, "the odd service is found by its name", func() bool {
+		list, _, err := a.client(0).Catalog().Service("web,db", "", nil)
+		return err == nil && len(list) == 1
+	})
+
+	in, result := filepath.Join(t.TempDir(), "in"), filepath.Join(t.TempDir(), "out")
+	const template = `{{range services}}{{range service .Name}}{{.ID}} {{end}}{{end}}{{keyOrDefault "app//workers" "1"}}`
+	must(t, os.WriteFile(in, []byte(template), 0o600))
+	process.Start(t, exec.Command(buildConsulTemplate(t), "-consul-addr", a.http[0], "-template", in+":"+result))
+	until(t, "the template has the instance and the key", func() bool {
+		text, _ := os.ReadFile(result)
+		return string(text) == "web-1 8"
+	})
+}

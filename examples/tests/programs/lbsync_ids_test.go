@@ -82,6 +82,20 @@ func TestIDsStayTextInBalancers(t *testing.T) {
 	}
 }
 
+// HAProxy's configuration asks for the service web.
+func TestBalancerFindsAServiceInAnotherCase(t *testing.T) {
+	t.Parallel()
+	need(t, "haproxy")
+	ctx, s := within(t), stage(t)
+	addr, _ := webServer(t, "127.0.0.1", "s")
+	services := []any{map[string]any{"name": "Web", "port": harness.Port(addr)}}
+	must(s.Write("web.json", string(must(json.Marshal(map[string]any{"services": services}))(t))))(t)
+
+	a := startAgent(ctx, t, s, harness.AgentConfig{Name: "a", Args: []string{"-config-file=web.json"}})
+	front := must(s.StartBalancer(ctx, a))(t).Addr
+	eventually(ctx, t, func() error { return harness.Answers(ctx, front, "hello from s") })
+}
+
 // hasServers checks the number of servers in the statistics of twemproxy.
 func hasServers(stats string, want int) error {
 	conn, err := net.Dial("tcp", stats)
