@@ -78,6 +78,7 @@ func (s *session) sites(ctx context.Context, send func(message) bool) {
 	var shown siteList
 	seesRules := true
 	for {
+		began := time.Now()
 		changes, err := s.backend.SiteChanges()
 		if err != nil {
 			return
@@ -103,6 +104,8 @@ func (s *session) sites(ctx context.Context, send func(message) bool) {
 			}
 		}
 
+		pause := max(sitesInterval, restAfter(time.Since(began)))
+
 		// The age of each site's data grows all the time, so compare without it.
 		if ageless := next.withoutAges(); !reflect.DeepEqual(ageless, shown) {
 			shown = ageless
@@ -121,7 +124,7 @@ func (s *session) sites(ctx context.Context, send func(message) bool) {
 		case <-ctx.Done():
 			return
 		}
-		if err := life.Sleep(ctx, sitesInterval); err != nil {
+		if err := life.Sleep(ctx, pause); err != nil {
 			return
 		}
 	}

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"slices"
 	"sync"
 	"time"
 	"unicode/utf8"
@@ -49,6 +48,9 @@ type Member struct {
 	// with ?versions get it; in a stream it arrives with a change.
 	Version  string `json:"version,omitempty"`
 	Protocol uint8  `json:"protocol"` // the version that it speaks
+	// Partial means that Services has only the instances that have changed, and that none was added
+	// or removed. Only the changes of a stream with ?partial have it.
+	Partial bool `json:"partial,omitempty"`
 }
 
 // Instance is an instance of a service with the decision about its traffic.
@@ -60,141 +62,11 @@ type Instance struct {
 	Share   uint32          `json:"share"`
 }
 
-// trafficSnapshot is a snapshot with the traffic decision for each instance, and the version of each agent.
-// Both maps are by the name of the member.
-type trafficSnapshot struct {
-	*view.Snapshot
-	instances map[string][]Instance
-	versions  map[string]string
-}
-
-func (s *session) decide(snap *view.Snapshot) trafficSnapshot {
-	d := decide(snap)
-	d.versions = s.versions.load()
-	return d
-}
-
-// decide computes which instances of a snapshot get traffic.
-func decide(snap *view.Snapshot) trafficSnapshot {
-	var candidates []service.Candidate
-	for _, m := range snap.Nodes() { // the page also shows members that left
-		candidates = service.Selector{}.Append(candidates, m.Node(snap.Marks.Of(m.Name)), m.Registered)
-	}
-
-	instances := make(map[string][]Instance, len(snap.Members))
-	for _, d := range service.SelectEach(candidates) {
-		if d.State == service.StateServing && d.Traffic == service.TrafficActive {
-			d.Reason = ""
-		}
-		instance := Instance{d.Instance, d.State, d.Traffic, d.Reason, d.Instance.Share()}
-		instances[d.Node.Name] = append(instances[d.Node.Name], instance)
-	}
-	return trafficSnapshot{Snapshot: snap, instances: instances}
-}
-
-// view returns all members, as the change from an empty snapshot.
-func (d trafficSnapshot) view() View { return change(trafficSnapshot{Snapshot: &view.Snapshot{}}, d) }
-
-// member converts a member or an external node for the API. Services is never nil, and only a live
-// member has a version.
-func (d trafficSnapshot) member(m *view.Member) Member {
-	if m.External != nil {
-		return Member{
-			Name:     m.Name,
-			Addr:     m.External.Address,
-			Status:   m.Status.String(),
-			Tags:     m.Tags,
-			Services: append([]Instance{}, d.instances[m.Name]...),
-		}
-	}
-
-	mark := d.Marks.Of(m.Name)
-	version := ""
-	if m.Status == view.StatusAlive {
-		version = d.versions[m.Name]
-	}
-	return Member{
-		Name:     m.Name,
-		Addr:     m.AddrPort().String(),
-		Status:   m.Status.String(),
-		Since:    mark.Since,
-		Note:     mark.Reason,
-		Flapping: mark.Suppressed,
-		Tags:     m.Tags,
-		Serf:     !m.RunsGossip(),
-		Protocol: m.DelegateCur,
-		Version:  version,
-		Services: append([]Instance{}, d.instances[m.Name]...),
-	}
-}
-
-// present returns nil for an external node that has left: it is deregistered, or hidden from the caller.
-func present(m *view.Member) *view.Member {
-	if m != nil && m.External != nil && m.Status == view.StatusLeft {
-		return nil
-	}
-	return m
-}
-
-// change returns the nodes that differ between two snapshots, as an update for the client. A node that
-// is itself unchanged is included if its traffic differs, which the change of another node can cause.
-func change(old, next trafficSnapshot) View {
-	v := View{
-		Node:     next.Local,
-		Revision: next.Rev,
-		Distrust: next.Confidence.Distrust(),
-		Waits:    next.Confidence.Waits(),
-		Members:  []Member{},
-	}
-
-	// Find the nodes that are removed or changed. Members and external nodes are separate lists, so
-	// a node that changes its kind is removed from its old list.
-	isMember := func(m *view.Member) bool { return m != nil && m.External == nil }
-	isExternal := func(m *view.Member) bool { return m != nil && m.External != nil }
-	changed := map[string]bool{}
-	for was, m := range view.Changes(old.Nodes(), next.Nodes()) {
-		// A deregistered external node counts as absent (nil).
-		was = present(was)
-		m = present(m)
-		if isMember(was) && !isMember(m) {
-			v.Removed = append(v.Removed, was.Name)
-		}
-		if isExternal(was) && !isExternal(m) {
-			v.RemovedExternal = append(v.RemovedExternal, was.Name)
-		}
-		if m != nil {
-			changed[m.Name] = true
-		}
-	}
-	for _, name := range next.Marks.Changed(old.Marks) {
-		changed[name] = true
-	}
-
-	// Send the changed nodes, and those whose version or traffic has changed.
-	sameTraffic := func(a, b Instance) bool { return a.Traffic == b.Traffic }
-	for _, m := range next.Nodes() {
-		if present(m) == nil {
-			continue
-		}
-		unchanged := !changed[m.Name] &&
-			old.versions[m.Name] == next.versions[m.Name] &&
-			slices.EqualFunc(old.instances[m.Name], next.instances[m.Name], sameTraffic)
-		if unchanged {
-			continue
-		}
-		if m.External == nil {
-			v.Members = append(v.Members, next.member(m))
-		} else {
-			v.External = append(v.External, next.member(m))
-		}
-	}
-	return v
-}
-
 // Limits of a stream.
 const (
 	keepAlive   = 15 * time.Second      // between two messages
 	minInterval = 50 * time.Millisecond // between two changes of members, which are combined
+	maxRest     = 2 * time.Second       // after an expensive change; see restAfter
 	maxDelay    = 10 * time.Second      // for a client to read a message
 )
 
@@ -203,7 +75,23 @@ type message struct {
 	kind string
 	id   uint64 // revision; 0: none
 	data any
-	last bool // ends the stream
+	last bool   // ends the stream
+	text []byte // the result of encode, if several streams share the message
+}
+
+func (m message) encode() ([]byte, error) {
+	if m.text != nil {
+		return m.text, nil
+	}
+	data, err := json.Marshal(m.data)
+	if err != nil {
+		return nil, err
+	}
+	text := fmt.Appendf(nil, "event: %s\n", m.kind)
+	if m.id != 0 {
+		text = fmt.Appendf(text, "id: %d\n", m.id)
+	}
+	return fmt.Appendf(text, "data: %s\n\n", data), nil
 }
 
 // source passes messages to send until ctx ends, or send returns false.
@@ -242,15 +130,10 @@ func stream(w http.ResponseWriter, r *http.Request, from ...source) {
 		last := false
 		select {
 		case m := <-messages:
-			data, err := json.Marshal(m.data)
-			if err != nil {
+			var err error
+			if text, err = m.encode(); err != nil {
 				return
 			}
-			text = fmt.Appendf(nil, "event: %s\n", m.kind)
-			if m.id != 0 {
-				text = fmt.Appendf(text, "id: %d\n", m.id)
-			}
-			text = fmt.Appendf(text, "data: %s\n\n", data)
 			last = m.last
 		case <-idle.C:
 			text = []byte(": idle\n\n") // a comment, which keeps the connection alive
@@ -263,40 +146,6 @@ func stream(w http.ResponseWriter, r *http.Request, from ...source) {
 			return
 		}
 		if err := conn.Flush(); err != nil || last {
-			return
-		}
-	}
-}
-
-// members sends a "view" with all members, and then a "change" whenever members or their versions
-// have changed. After an interruption, a client gets a new "view".
-func (s *session) members(ctx context.Context, send func(message) bool) {
-	snap, newer := s.view.Watch()
-	shown := s.decide(snap)
-	if !send(message{kind: "view", id: snap.Rev, data: shown.view()}) {
-		return
-	}
-
-	for {
-		// Wait for a change.
-		select {
-		case <-newer:
-		case <-s.versions.changed:
-		case <-ctx.Done():
-			return
-		}
-
-		// Pause, so that changes in quick succession become one message.
-		select {
-		case <-time.After(minInterval):
-		case <-ctx.Done():
-			return
-		}
-
-		old := shown
-		snap, newer = s.view.Watch()
-		shown = s.decide(snap)
-		if !send(message{kind: "change", id: snap.Rev, data: change(old, shown)}) {
 			return
 		}
 	}

@@ -10,14 +10,14 @@ import (
 	"github.com/gossip/gossip/agent/internal/view"
 )
 
-// A stream asks all members for their versions again after versionsPeriod, because a quick restart
+// A feed asks all members for their versions again after versionsPeriod, because a quick restart
 // with another version does not change the view. In large clusters it waits versionsPace per member.
 const (
 	versionsPeriod = 15 * time.Second
 	versionsPace   = 20 * time.Millisecond
 )
 
-// versions are the versions of members by name, as one stream knows them. The zero value has none.
+// versions are the versions of members by name, as one feed knows them. The zero value has none.
 type versions struct {
 	changed chan struct{} // capacity one
 
@@ -45,38 +45,37 @@ func (v *versions) store(known map[string]string) {
 }
 
 // askVersions returns the versions of the named members, or of all without names.
-func (s *session) askVersions(ctx context.Context, names []string) map[string]string {
-	resp, _ := s.backend.Versions(ctx, api.VersionsRequest{Nodes: names}) // it needs the same level as the view
+func askVersions(ctx context.Context, backend Backend, names []string) map[string]string {
+	resp, _ := backend.Versions(ctx, api.VersionsRequest{Nodes: names}) // it needs the same level as the view
 	return resp.Versions
 }
 
-// followVersions keeps s.versions, the version of gossip on each member, up to date. It asks all members
-// at the start, and then periodically. A member that joins or returns is asked at once. It sends
-// nothing to the client, because s.members reports the changed versions.
-func (s *session) followVersions(ctx context.Context, _ func(message) bool) {
-	last := s.view.Load().Members
+// follow keeps the versions up to date until ctx ends. It asks all members at the start, and then
+// periodically. A member that joins or returns is asked at once.
+func (v *versions) follow(ctx context.Context, members *view.Store, backend Backend) {
+	last := members.Roster().Members
 	askAll := time.NewTimer(0)
 	defer askAll.Stop()
 
 	for {
-		snap, newer := s.view.Watch()
+		snap, newer := members.WatchRoster()
 		joined := joinedOrRestarted(last, snap.Members)
 		last = snap.Members
 
 		// Ask the members that have joined. Forget their old versions even if they do not answer.
 		if len(joined) > 0 {
 			known := map[string]string{}
-			maps.Copy(known, s.versions.load())
+			maps.Copy(known, v.load())
 			for _, name := range joined {
 				delete(known, name)
 			}
-			maps.Copy(known, s.askVersions(ctx, joined))
-			s.versions.store(known)
+			maps.Copy(known, askVersions(ctx, backend, joined))
+			v.store(known)
 		}
 
 		select {
 		case <-askAll.C:
-			s.versions.store(s.askVersions(ctx, nil))
+			v.store(askVersions(ctx, backend, nil))
 			askAll.Reset(max(versionsPeriod, time.Duration(len(last))*versionsPace))
 		case <-newer: // look for members that have joined
 		case <-ctx.Done():

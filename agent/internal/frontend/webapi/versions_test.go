@@ -62,10 +62,9 @@ func TestStreamFollowsVersions(t *testing.T) {
 		b := &releases{backend: fixture(), version: "v1"}
 		n1 := testMember("n1", view.StatusAlive)
 		b.members.Publish([]*view.Member{n1})
-		s := &session{backend: b, view: b.members, versions: versions{changed: make(chan struct{}, 1)}}
 		shown := map[string]string{}
-		go s.followVersions(t.Context(), nil)
-		go s.members(t.Context(), func(m message) bool {
+		members := new(feeds).members(feedKey{store: b.members, withVersions: true}, b)
+		go members(t.Context(), func(m message) bool {
 			b.mu.Lock()
 			defer b.mu.Unlock()
 			v, _ := m.data.(View)

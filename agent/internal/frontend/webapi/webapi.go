@@ -57,17 +57,20 @@ type Backend interface {
 }
 
 // Server answers requests. Safe for concurrent use.
-type Server struct{ open func(access.Caller) Backend }
+type Server struct {
+	open  func(access.Caller) Backend
+	feeds feeds
+}
 
 // session is what one request may use.
 type session struct {
-	backend  Backend
-	view     *view.Store
-	versions versions
+	backend Backend
+	view    *view.Store
+	feeds   *feeds
 }
 
 // New returns a Server. open returns the operations for a client.
-func New(open func(access.Caller) Backend) *Server { return &Server{open} }
+func New(open func(access.Caller) Backend) *Server { return &Server{open: open} }
 
 // endpoint answers the requests of a path with the response as JSON.
 type endpoint struct {
@@ -87,10 +90,11 @@ var endpoints = sync.OnceValue(func() map[string]endpoint { return withDeploys(o
 func ownEndpoints() map[string]endpoint {
 	return map[string]endpoint{
 		"view": {http.MethodGet, func(s *session, r *http.Request) (any, error) {
+			var known map[string]string
 			if r.URL.Query().Has("versions") {
-				s.versions.store(s.askVersions(r.Context(), nil))
+				known = askVersions(r.Context(), s.backend, nil)
 			}
-			return s.decide(s.view.Load()).view(), nil
+			return newTraffic(s.view.Load(), known).view(), nil
 		}},
 		"info": {http.MethodGet, func(s *session, _ *http.Request) (any, error) { return s.backend.Stats() }},
 		"recent": {http.MethodGet, func(s *session, _ *http.Request) (any, error) {
@@ -212,7 +216,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		fail(w, err)
 		return
 	}
-	current := &session{backend: backend, view: members}
+	current := &session{backend: backend, view: members, feeds: &s.feeds}
 	current.serve(w, r)
 }
 
@@ -273,19 +277,21 @@ func (s *session) serve(w http.ResponseWriter, r *http.Request) {
 // streamChanges streams members, entries and user events, and the parts that the parameters add.
 func (s *session) streamChanges(w http.ResponseWriter, r *http.Request) {
 	params := r.URL.Query()
-	sources := []source{s.members, s.entries, s.events(params.Has("past"))}
+	key := feedKey{store: s.view, withVersions: params.Has("versions")}
+	if params.Has("partial") {
+		key.form = changedInstances
+	}
+
+	sources := []source{s.feeds.members(key, s.backend), s.entries, s.events(params.Has("past"))}
 	if params.Has("rollouts") {
 		sources = append(sources, s.rollouts)
 	}
 	if params.Has("sites") {
 		sources = append(sources, s.sites)
 	}
-	if params.Has("versions") {
-		s.versions.changed = make(chan struct{}, 1)
-		sources = append(sources, s.followVersions)
-	}
 	stream(w, r, sources...)
 }
+
 func eventRequest(r *http.Request) api.EventReceiptsRequest {
 	wait, _ := strconv.Atoi(r.FormValue("wait")) // 0 is the default
 	return api.EventReceiptsRequest{

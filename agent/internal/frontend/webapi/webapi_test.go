@@ -134,12 +134,18 @@ func TestReceiptsAsTheyArrive(t *testing.T) {
 	}
 }
 
+func change(old, next *view.Snapshot) View {
+	t := newTraffic(old, nil)
+	t.advance(next)
+	return t.takeChange(allInstances)
+}
+
 // A mark, such as for a flapping member, is a change, too.
 func TestMarks(t *testing.T) {
 	t.Parallel()
 	members := []*view.Member{testMember("n1", view.StatusAlive), testMember("n2", view.StatusAlive)}
 	marks := view.NewMarks(map[string]view.Mark{"n2": {Suppressed: true}})
-	got := change(decide(&view.Snapshot{Members: members}), decide(&view.Snapshot{Members: members, Marks: marks}))
+	got := change(&view.Snapshot{Members: members}, &view.Snapshot{Members: members, Marks: marks})
 	if len(got.Members) != 1 || got.Members[0].Name != "n2" || !got.Members[0].Flapping {
 		t.Errorf("got %+v, want n2 as flapping", got.Members)
 	}
@@ -149,7 +155,7 @@ func TestBackupChangesWithItsPrimary(t *testing.T) {
 	t.Parallel()
 	primary, backup := testMember("n1", view.StatusAlive), testMember("n2", view.StatusAlive)
 	primary.Tags, backup.Tags = map[string]string{"svc:web": "80"}, map[string]string{"svc:web": "80,p=1"}
-	got := change(decide(&view.Snapshot{Members: []*view.Member{primary, backup}}), decide(&view.Snapshot{Members: []*view.Member{backup}}))
+	got := change(&view.Snapshot{Members: []*view.Member{primary, backup}}, &view.Snapshot{Members: []*view.Member{backup}})
 	if len(got.Members) != 1 || got.Members[0].Services[0].Traffic != "active" {
 		t.Errorf("got %+v, want n2 as active", got.Members)
 	}
