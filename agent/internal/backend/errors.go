@@ -22,6 +22,9 @@ func Unknown(err error) bool {
 	return errors.Is(err, registry.ErrUnknown) || errors.Is(err, check.ErrUnknown)
 }
 
+// OtherVersion reports whether err means that a key does not have the version that a write requires.
+func OtherVersion(err error) bool { return errors.As(err, new(*kv.VersionError)) }
+
 // TooLarge reports whether err means that an entry does not fit.
 func TooLarge(err error) bool {
 	return errors.Is(err, kv.ErrValueSize) || errors.As(err, new(*kv.FullError))

@@ -2,13 +2,16 @@ package webapi
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io"
 	"net/http"
+	"net/url"
 	"strconv"
 
 	"github.com/gossip/gossip/agent/api"
+	ops "github.com/gossip/gossip/agent/internal/backend"
 )
 
 // putEntry writes the body as the value. Unlike Consul's API, it has the key in a parameter: a proxy
@@ -52,6 +55,36 @@ func option(r *http.Request, name string) (bool, error) {
 	return on, nil
 }
 
+// requiredVersion reads the parameter "if". It returns nil without it.
+func requiredVersion(params url.Values) (version *uint64, _ error) {
+	if params.Has("if") {
+		n, err := strconv.ParseUint(params.Get("if"), 10, 64)
+		if err != nil {
+			return nil, fmt.Errorf("invalid if %q: use the version of the key, or 0 if it must not exist", params.Get("if"))
+		}
+		version = &n
+	}
+	return version, nil
+}
+
+var errOtherVersion = errors.New("nothing was written, because the entry has changed in the meantime")
+
+// checkVersion returns errOtherVersion unless a key has a version on this agent. 0 means no entry.
+func (s *session) checkVersion(ctx context.Context, key string, want uint64) error {
+	history, err := s.backend.KVHistory(ctx, api.KVHistoryRequest{Key: key})
+	if err != nil {
+		return err
+	}
+	var have uint64
+	if len(history.Entries) > 0 && !history.Entries[0].Deleted {
+		have = history.Entries[0].Version
+	}
+	if have != want {
+		return errOtherVersion
+	}
+	return nil
+}
+
 // errUnsaved is not the fault of the request.
 var errUnsaved = errors.New("the change was sent to the other members, but this agent cannot save it on its disk")
 
@@ -63,7 +96,23 @@ func (s *session) write(r *http.Request, w api.KVWrite) (any, error) {
 	if w.Protect, err = option(r, "protect"); err != nil {
 		return nil, err
 	}
+	if w.If, err = requiredVersion(r.URL.Query()); err != nil {
+		return nil, err
+	}
+
+	// The store refuses conditions while the agent may lack entries. But each write of the page has
+	// one, and an operator must be able to write while most hosts are down.
+	if w.If != nil && s.view.Load().Confidence.Distrust() != "" {
+		if err := s.checkVersion(r.Context(), w.Key, *w.If); err != nil {
+			return nil, err
+		}
+		w.If = nil
+	}
+
 	resp, err := s.backend.KVWrite(r.Context(), api.KVWriteRequest{Writes: []api.KVWrite{w}, Force: force})
+	if ops.OtherVersion(err) {
+		return nil, errOtherVersion
+	}
 	if err == nil {
 		err = resp.Err()
 	}

@@ -156,16 +156,12 @@ func (s *session) undoRollout(r *http.Request) (any, error) {
 
 // repeatRollout starts an earlier rollout again. With ?if, the key must have that version.
 func (s *session) repeatRollout(r *http.Request) (any, error) {
-	var version *uint64
-	text := r.FormValue("if") // also fills r.Form
-	if r.Form.Has("if") {
-		n, err := strconv.ParseUint(text, 10, 64)
-		if err != nil {
-			return nil, fmt.Errorf("invalid if %q: use the version of the key, or 0 if it must not exist", text)
-		}
-		version = &n
+	key := r.FormValue("key") // also fills r.Form
+	version, err := requiredVersion(r.Form)
+	if err != nil {
+		return nil, err
 	}
-	return s.backend.RolloutRepeat(r.Context(), r.FormValue("key"), r.FormValue("id"), version)
+	return s.backend.RolloutRepeat(r.Context(), key, r.FormValue("id"), version)
 }
 
 func controlRollout(action string) func(*session, *http.Request) (any, error) {

@@ -228,7 +228,7 @@ func fail(w http.ResponseWriter, err error) {
 		code = http.StatusForbidden
 	case errors.Is(err, deploy.ErrUnknownRollout):
 		code = http.StatusNotFound
-	case errors.Is(err, api.ErrProtected), errors.Is(err, deploy.ErrRolloutChanged):
+	case errors.Is(err, api.ErrProtected), errors.Is(err, deploy.ErrRolloutChanged), errors.Is(err, errOtherVersion):
 		code = http.StatusConflict
 	case errors.Is(err, errUnsaved), errors.Is(err, api.ErrUncopied):
 		code = http.StatusInternalServerError
