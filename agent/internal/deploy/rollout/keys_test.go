@@ -10,6 +10,8 @@ import (
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/deploy/rollout/decide"
 	"github.com/gossip/gossip/agent/internal/entries/kv"
+	"github.com/gossip/gossip/agent/internal/view"
+	"github.com/gossip/gossip/agent/service"
 )
 
 // bystander is the Manager of an agent that takes part in no rollout. It counts its reads of entries.
@@ -122,6 +124,41 @@ func TestRolloutsOfAKeyCauseNoWorkForOtherKeys(t *testing.T) {
 		if got := idsOf(known.ofKey(key, b.reader)); !slices.Equal(got, want) || b.reader.reads != len(want) {
 			t.Errorf("%q: got %q with %d reads, want %q", key, got, b.reader.reads, want)
 		}
+	}
+}
+
+// Each open web page lists all rollouts when a channel of Changes closes.
+func TestChecksConcernOnlyRunningRollouts(t *testing.T) {
+	t.Parallel()
+	b := newBystander(t)
+	members := view.NewStore("a")
+	b.cfg.View = members
+	check := func(status service.Status) {
+		members.Register(map[string][]service.Instance{"b": {{ID: "web", Name: "web", Status: status}}})
+	}
+	wakes := func(change func()) bool {
+		_, changed := b.Changes()
+		change()
+		select {
+		case <-changed:
+			return true
+		default:
+			return false
+		}
+	}
+	check(service.Passing)
+	members.Publish([]*view.Member{{Name: "b", Status: view.StatusAlive}})
+
+	b.plan("first", "web", 1)
+	if !wakes(func() { check(service.Critical) }) {
+		t.Error("a running rollout misses the result of a check")
+	}
+	b.end("first")
+	if wakes(func() { check(service.Passing) }) {
+		t.Error("the result of a check causes work for a rollout that has ended")
+	}
+	if !wakes(func() { members.Publish([]*view.Member{{Name: "b", Status: view.StatusFailed}}) }) {
+		t.Error("a rollout that has ended misses the failure of a member")
 	}
 }
 
