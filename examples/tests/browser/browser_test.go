@@ -14,6 +14,7 @@ import (
 
 	"github.com/chromedp/cdproto/cdp"
 	"github.com/chromedp/cdproto/emulation"
+	"github.com/chromedp/cdproto/page"
 	"github.com/chromedp/chromedp"
 
 	"github.com/gossip/gossip/examples/tests/internal/harnesstest"
@@ -85,6 +86,20 @@ func open(t testing.TB, url string, setup ...chromedp.Action[chromedp.Void]) *ta
 	}
 	ctx, cancel := chromedp.NewContext(parent, chromedp.WithNewBrowserContext())
 	t.Cleanup(cancel)
+	return attach(ctx, t, url, setup...)
+}
+
+// another opens a further window that shares the connections of a tab.
+func (p *tab) another(url string) *tab {
+	p.t.Helper()
+	ctx, cancel := chromedp.NewContext(p.ctx)
+	p.t.Cleanup(cancel)
+	return attach(ctx, p.t, url)
+}
+
+// attach opens a page in a context of the browser. Errors in the page fail the test.
+func attach(ctx context.Context, t testing.TB, url string, setup ...chromedp.Action[chromedp.Void]) *tab {
+	t.Helper()
 	p := &tab{t: t, ctx: ctx}
 	messages := chromedp.Console(ctx)
 	go func() {
@@ -178,9 +193,27 @@ func (p *tab) visit(hash string) {
 // clicks it, because the page can replace it between two.
 func (p *tab) click(text string) {
 	p.t.Helper()
-	find := fmt.Sprintf("[...document.querySelectorAll('a, button')].find(n => n.checkVisibility() && "+
+	p.until("(n => n && !n.matches(':disabled, [aria-disabled=true]') && (n.click(), true))(" + control(text) + ")")
+}
+
+// control returns an expression for the first visible link or button with a text.
+func control(text string) string {
+	return fmt.Sprintf("[...document.querySelectorAll('a, button')].find(n => n.checkVisibility() && "+
 		"[n.textContent.trim(), n.querySelector('.name')?.textContent].includes(%q))", text)
-	p.until("(n => n && !n.matches(':disabled') && (n.click(), true))(" + find + ")")
+}
+
+// lacks waits until the page does not have a text.
+func (p *tab) lacks(text string) {
+	p.t.Helper()
+	p.until(fmt.Sprintf("!document.body.innerText.includes(%q)", text))
+}
+
+// onEachPage runs a script before those of each page.
+func onEachPage(js string) chromedp.Action[chromedp.Void] {
+	return chromedp.Func(func(ctx context.Context, t *chromedp.Target) error {
+		_, err := cdp.Call(ctx, t, page.AddScriptToEvaluateOnNewDocument, page.AddScriptToEvaluateOnNewDocumentParams{Source: js})
+		return err
+	})
 }
 
 // fill writes into a field as a user does, when it takes the focus. Fields are locked until the

@@ -135,15 +135,18 @@ func (c *cluster) serve(t testing.TB, real agent) string {
 		if data, err := json.Marshal(c.deploys); err == nil && c.deploys != nil {
 			fmt.Fprintf(w, "event: rollouts\ndata: %s\n\n", data)
 		}
-		if !send("view", c.members) || c.pause == 0 {
-			<-r.Context().Done()
+		if !send("view", c.members) {
 			return
 		}
-		for tick := time.NewTicker(c.pause); ; {
+		for tick := time.NewTicker(cmp.Or(c.pause, time.Second)); ; {
 			select {
 			case <-tick.C:
 			case <-r.Context().Done():
 				return
+			}
+			if c.pause == 0 {
+				send("idle", nil) // the page ignores it, but reports a silent stream
+				continue
 			}
 			i := 100 + c.rng.IntN(len(c.members)-100) // tests set the first members
 			if c.members[i]["status"] == "alive" {

@@ -71,9 +71,25 @@ func (a agent) awaitMembers(t testing.TB, n int) {
 	})
 }
 
+// startRestartable runs one agent. restart kills it, and starts it again at the same address.
+func startRestartable(t *testing.T, args ...string) (a agent, restart func()) {
+	t.Helper()
+	var options []string
+	var process *harness.Process
+	a = startWith(t, []string{"a"}, args, func(all []string) *harness.Process {
+		options = all
+		process = background(t, nil, "gossip", options...)
+		return process
+	})[0]
+	return a, func() {
+		process.Kill()
+		process = background(t, nil, "gossip", options...)
+	}
+}
+
 func (a agent) url() string { return "http://" + a.host + ":8500/" }
 
-func (a agent) put(t *testing.T, path, body string) {
+func (a agent) put(t testing.TB, path, body string) {
 	t.Helper()
 	r := load.Request{Method: http.MethodPut, URL: a.url() + "v1/" + path, Body: body}.Send(t.Context(), http.DefaultClient)
 	if r.Err != nil {
