@@ -64,7 +64,7 @@ type Instance struct {
 
 // Limits of a stream.
 const (
-	keepAlive   = 15 * time.Second      // between two messages
+	keepAlive   = 3 * time.Second       // between two messages; the page reports a silence of 8 s
 	minInterval = 50 * time.Millisecond // between two changes of members, which are combined
 	maxRest     = 2 * time.Second       // after an expensive change; see restAfter
 	maxDelay    = 10 * time.Second      // for a client to read a message

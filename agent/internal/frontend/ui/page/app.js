@@ -1,8 +1,8 @@
 // The frame of the page: navigation, session, and the view that the address selects.
 
-import {clockTime, el, fill, link, refreshCountdowns, refreshTimes} from './dom.js';
+import {clock, clockTime, el, fill, link, refreshCountdowns, refreshTimes} from './dom.js';
 import {countBy, plural, services, statusOf} from './model.js';
-import {follow, signedIn, signIn, state, subscribe} from './state.js';
+import {follow, may, onlyDiscovers, resume, signedIn, signIn, signOut, state, subscribe, takeOldestRead} from './state.js';
 import {overview} from './overview.js';
 import {member, members} from './members.js';
 import {service, servicesView} from './services.js';
@@ -14,21 +14,23 @@ import {allRollouts, troubledRollouts} from './deploys.js';
 import {rollout, rollouts} from './rollouts.js';
 
 // Each view returns its title, its node, and a function that updates the node. A view with
-// listed is in the navigation only while that returns true.
+// listed is in the navigation only while that returns true. level is what its buttons need.
 const views = [
   {path: '', title: 'Overview', list: overview},
   {path: 'members', title: 'Members', list: members, item: member},
   {path: 'services', title: 'Services', list: servicesView, item: service},
   {path: 'sites', title: 'Sites', list: sitesView, listed: () => state.links.sites.length + state.links.checks.length > 0},
   {path: 'map', title: 'Map', list: map},
-  {path: 'events', title: 'Events', list: events},
-  {path: 'entries', title: 'Entries', list: entries, item: entry},
-  {path: 'rollouts', title: 'Deploys', list: rollouts, item: rollout},
+  {path: 'events', title: 'Events', list: events, level: 'operate'},
+  {path: 'entries', title: 'Entries', list: entries, item: entry, level: 'write'},
+  {path: 'rollouts', title: 'Deploys', list: rollouts, item: rollout, level: 'write'},
 ];
 
 const part = id => document.getElementById(id);
 const main = part('main');
 let current;
+let signingIn = false; // the user has asked for the form
+let form;              // holds the form for the token while it is shown
 
 /** Shows the view of an address such as #/members/NAME?q=text. */
 function navigate() {
@@ -40,12 +42,20 @@ function navigate() {
   const first = !current;
   current = item && view.item ? view.item(item) : view.list(new URLSearchParams(query));
   current.tab = view;
-  if (state.link !== 'denied') main.replaceChildren(current.node); // else the form for the token stays
+  signingIn = false;
+  place();
   if (!first) { // both cause a layout, which is fast while the view is empty
     window.scrollTo(0, 0);
     main.focus({preventScroll: true}); // screen readers continue here
   }
   update();
+}
+
+/** Shows the form for the token, or else the view. */
+function place() {
+  form = signingIn || state.link === 'denied' ? form ?? el('div') : undefined;
+  const node = form ?? current.node;
+  if (main.firstChild !== node) main.replaceChildren(node);
 }
 
 const badges = {members: 'failed', services: 'without a healthy instance', sites: 'not up', rollouts: 'running, paused or failed'};
@@ -72,10 +82,12 @@ function update() {
   if (document.title !== title) document.title = title;
   document.body.dataset.link = state.link;
   fill(part('session'), [state.link, state.level, signedIn()], session);
-  fill(part('banner'), [state.link, state.link === 'lost' && state.contact, state.info.scope], banner);
-  if (state.link === 'denied') return fill(main, state.problem, login);
-  if (state.link === 'connecting' && !state.node) return undefined;
-  current.update();
+  fill(part('banner'), [state.link, state.link !== 'live' && state.contact, state.info.scope], banner);
+  place();
+  takeOldestRead(); // forgets what an earlier view has noted
+  if (form) fill(form, state.problem, login);
+  else if (state.node) current.update();
+  fill(part('age'), takeOldestRead(), read => read && [`${read.what} were read at `, clockTime(read.time + clock.skew)]);
 }
 
 const links = {live: 'Live', connecting: 'Connecting', lost: 'No connection', paused: 'Paused', denied: 'Signed out'};
@@ -84,14 +96,14 @@ function session() {
   const limited = state.link === 'live' && state.level !== 'operate';
   const button = (text, onclick) => el('button.plain', {type: 'button', onclick}, text);
   const askToken = () => {
-    Object.assign(state, {link: 'denied', problem: ''});
+    signingIn = true;
     update();
   };
   return [
     el('span.link.' + state.link, null, links[state.link]),
     limited && el('span.level', {title: 'What this session may do'}, state.level === 'read' ? 'Read-only' : 'Read and write'),
     limited && !signedIn() && button('Sign in', askToken),
-    state.link !== 'denied' && signedIn() && button('Sign out', () => signIn('')),
+    state.link !== 'denied' && signedIn() && button('Sign out', signOut),
   ];
 }
 
@@ -106,16 +118,27 @@ function scopeNote() {
 }
 
 function banner() {
+  if (state.link === 'paused') {
+    return el('p.paused', null, el('strong', null, 'Other tabs need the connections to the agent. '),
+      state.contact > 0 && ['This page shows the state at ', clockTime(state.contact), '. '],
+      el('button.plain', {type: 'button', onclick: resume}, 'Continue here'));
+  }
   if (state.link !== 'lost') return scopeNote();
   return el('p', null, el('strong', null, 'The agent does not answer. '), state.contact > 0
     ? ['This page shows the state at ', clockTime(state.contact), '. ']
     : 'Is it running? A proxy must pass answers on without buffering them. ', 'Trying again …');
 }
 
+/** Returns the level of a token for what the session may not do in the present view. */
+function neededLevel() {
+  if (state.link === 'denied') return 'read';
+  return current.level?.() ?? current.tab.level ?? (onlyDiscovers() ? 'read' : may('write') ? 'operate' : 'write');
+}
+
 /** The form for a token. */
 function login(problem) {
   const token = el('input', {
-    type: 'password', id: 'token', autocomplete: 'off', required: true, pattern: '[!-~]+',
+    type: 'password', id: 'token', autocomplete: 'off', required: true, pattern: '\\s*[!-~]+\\s*',
     title: 'A token has no spaces',
   });
   setTimeout(() => token.focus());
@@ -129,7 +152,8 @@ function login(problem) {
       (signedIn() || !problem) &&
         el('button', {type: 'button', onclick: () => signIn('')}, 'Continue without a token')),
     el('p.hint', null, 'Create a token on the host of the agent with ',
-      el('code', null, 'sudo gossip token new NAME -level read'), '. This page forgets it when you close the tab.'));
+      el('code', null, `sudo gossip token new NAME -level ${neededLevel()}`), '. This page forgets it when you close the tab.'),
+    el('p.hint', null, 'The level read shows values and events, write also changes entries and rollouts, and operate also sends events.'));
 }
 
 part('skip').addEventListener('click', event => {

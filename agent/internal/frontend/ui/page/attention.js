@@ -14,16 +14,19 @@ import {nodes, poller, state} from './state.js';
  */
 
 /**
- * Returns a function that returns the last known problems. The agent asks all members for its answer, so
- * a large cluster gets fewer.
+ * Returns a function that returns the last known problems. The agent asks all members and reads
+ * all instances for its answer, so a large cluster gets fewer.
  * @returns {() => Attention}
  */
 export function attentionReader() {
   const read = poller('gossip/attention');
-  return () => read([
-    countBy(state.members.values(), statusOf), countBy(nodes().flatMap(m => m.services), i => i.state),
-    state.doubt, state.waits, state.links, allRollouts().map(r => r.state),
-  ], Math.max(4000, 200 * state.members.size));
+  return () => {
+    const instances = nodes().flatMap(m => m.services);
+    return read([
+      countBy(state.members.values(), statusOf), countBy(instances, i => i.state),
+      state.doubt, state.waits, state.links, allRollouts().map(r => r.state),
+    ], Math.max(4000, 200 * state.members.size, 20 * instances.length));
+  };
 }
 
 /** @type {(p: {code?: string}) => boolean} */

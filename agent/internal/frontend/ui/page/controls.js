@@ -1,6 +1,6 @@
 // The buttons of a rollout. Each request names what the page has shown, so the agent refuses it if that has changed.
 
-import {action, el, link} from './dom.js';
+import {action, el, link, offerer} from './dom.js';
 import {ended, releaseName} from './deploys.js';
 import {may, send, state} from './state.js';
 
@@ -80,13 +80,13 @@ export function rolloutControls() {
       refusal.textContent = /** @type {Error} */ (error).message;
     }
   };
-  const buttons = controls.map(c => action(c.label, () => run(c), {class: c.look}));
+  const buttons = controls.map(c => action(c.label, () => run(c), {class: c.look})), offer = offerer(buttons);
   const denied = el('p.hint', null, 'This session may not change rollouts. Sign in with a token of the level write.');
   const row = el('div.buttons', null, buttons, denied);
   return {node: el('div', null, row, refusal), update(r) {
     shown = r;
     stable = state.rollouts?.deployed.find(d => d.key === r.key);
-    controls.forEach((c, i) => { buttons[i].hidden = !may('write') || !c.offered(r); });
+    offer(controls.map(c => may('write') && c.offered(r)));
     denied.hidden = may('write');
     row.hidden = !controls.some(c => c.offered(r));
   }};

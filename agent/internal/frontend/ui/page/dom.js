@@ -28,13 +28,23 @@ const present = children => children.flat(2).filter(child => child != null && ch
 
 const stamps = new WeakMap();
 
-/** Replaces the children of a node by build(data), but only if the data has changed. */
+/**
+ * Replaces the children of a node by build(data), but only if the data has changed. The focus goes to
+ * the new element with the same href or data-key, or else to the one at the same position.
+ */
 export function fill(node, data, build) {
   const stamp = JSON.stringify(data);
   if (stamps.get(node) === stamp) return;
   stamps.set(node, stamp);
+  const focused = document.activeElement, at = node.contains(focused) ? focusable(node).indexOf(focused) : -1;
   node.replaceChildren(...present([build(data)]));
+  if (at < 0) return;
+  const all = focusable(node), identity = n => n.getAttribute('href') ?? n.dataset.key;
+  const same = identity(focused) && all.find(n => identity(n) === identity(focused));
+  (same || all[at] || all.at(-1))?.focus({preventScroll: true});
 }
+
+const focusable = node => [...node.querySelectorAll('a[href], button, [tabindex]')];
 
 /** Shows a status with its symbol, or another text with the symbol of the status. */
 export const statusLabel = (status, text = status) => el('span.status.' + tone(status), {title: status}, text);
@@ -168,14 +178,53 @@ export function refreshCountdowns() {
 export const clockTime = time =>
   el('span.clock', {title: String(new Date(time))}, new Date(time).toTimeString().slice(0, 8));
 
+const blocks = new WeakMap();
+
+/**
+ * Adds or removes a reason for a button to ignore clicks. Unlike a disabled one, it keeps the focus.
+ * @type {(button: HTMLElement, reason: unknown, blocked: boolean) => void}
+ */
+export function block(button, reason, blocked) {
+  const reasons = blocks.get(button) ?? new Set();
+  blocks.set(button, reasons);
+  if (blocked) reasons.add(reason);
+  else reasons.delete(reason);
+  button.setAttribute('aria-disabled', String(reasons.size > 0));
+}
+
 /** Returns a button that runs an action, and shows its error. */
 export function action(label, run, props) {
   const error = el('span.error', {role: 'alert'});
   const button = el('button', {type: 'button', ...props, onclick: async () => {
-    button.disabled = true;
+    if (blocks.get(button)?.size) return;
+    block(button, 'busy', true);
     error.textContent = '';
     try { await run(); } catch (problem) { error.textContent = problem.message; }
-    button.disabled = false;
+    block(button, 'busy', false);
   }}, label);
   return el('span.action', null, button, error);
+}
+
+const doubleClick = 700; // milliseconds
+
+/**
+ * Returns a function that shows some of a row of actions, and hides the others. A button that has just
+ * appeared or moved ignores clicks, which were meant for the one that had its place.
+ * @param {HTMLElement[]} actions
+ * @returns {(offered: unknown[]) => void}
+ */
+export function offerer(actions) {
+  for (const a of actions) a.hidden = true;
+  return offered => {
+    const first = actions.findIndex((a, i) => a.hidden !== !offered[i]);
+    if (first < 0) return;
+    const replaces = actions.some(a => !a.hidden), focused = actions.find(a => a.contains(document.activeElement));
+    actions.forEach((a, i) => { a.hidden = !offered[i]; });
+    const moved = actions.slice(first).filter(a => !a.hidden).map(a => a.firstChild), reason = Symbol();
+    for (const button of replaces ? moved : []) {
+      block(button, reason, true);
+      setTimeout(() => block(button, reason, false), doubleClick);
+    }
+    if (focused?.hidden) (moved[0] ?? actions.findLast(a => !a.hidden)?.firstChild ?? focused.closest('main')).focus({preventScroll: true});
+  };
 }

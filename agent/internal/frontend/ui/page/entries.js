@@ -1,11 +1,13 @@
 // The entries of the key-value store, and the page of an entry with its history and replication.
 
-import {action, ago, countList, el, fill, link, List, statusLabel} from './dom.js';
-import {bytes, compare, countBy, plural, words} from './model.js';
-import {get, loadEntries, may, send, state} from './state.js';
+import {action, ago, block, countList, el, fill, link, List, offerer, statusLabel} from './dom.js';
+import {bytes, compare, countBy, plural, statusOf, words} from './model.js';
+import {Denied, drafts, get, loadEntries, may, noteRead, poller, send, setDraft, state} from './state.js';
 import {filterField, tableHead} from './members.js';
 import {rolloutForm, warnings} from './plan.js';
 import {progress, running} from './deploys.js';
+
+const readOnlyHint = () => el('p.hint', {hidden: true}, 'This session may not change entries. Sign in with a token of the level write.');
 
 export function entries(params) {
   const input = filterField('entries', params.get('q') ?? '', 'Part of a key', () => update(true));
@@ -18,7 +20,7 @@ export function entries(params) {
     location.hash = link('entries', key.value);
   };
   const add = el('form.toolbar.add', {onsubmit: open}, key, el('button', null, 'Add'));
-  const count = el('span.hint', {role: 'status'});
+  const count = el('span.hint', {role: 'status'}), readOnly = readOnlyHint();
   const list = new List({
     key: e => e.key, row, data: e => ({...e, rollout: running(e.key)?.state}),
     empty: 'No entries. Entries are copied to every agent: use them for configuration that all members need.',
@@ -26,18 +28,20 @@ export function entries(params) {
   const update = restart => {
     loadEntries();
     add.hidden = !may('write');
+    readOnly.hidden = may('write');
     const filter = words(input.value);
     if (!state.entries) {
       if (state.entriesProblem && count.textContent !== state.entriesProblem) count.textContent = state.entriesProblem;
       return;
     }
+    noteRead(state.entriesRead, 'Protections');
     const found = [...state.entries.values()].filter(e => filter.every(w => e.key.toLowerCase().includes(w)));
     const text = plural(found.length, 'entry', 'entries');
     if (count.textContent !== text) count.textContent = text;
     list.update(found.sort((a, b) => compare(a.key, b.key)), restart);
   };
   return {title: 'Entries', update, node: el('section', null,
-    el('h1', null, 'Entries'), el('div.toolbar', null, input, count, add),
+    el('h1', null, 'Entries'), el('div.toolbar', null, input, count, add, readOnly),
     el('div.card.table', null, tableHead('entry', ['Key', 'Size', 'Changed', 'By']), list.node))};
 }
 
@@ -57,18 +61,80 @@ function decode(value) {
   }
 }
 
-/** Returns the page of an entry. */
+/**
+ * Returns the versions of an entry, newest first. Their flags are texts, because numbers have only 53 bits.
+ * @type {(key: string) => Promise<object[]>}
+ */
+async function readHistory(key) {
+  const json = await (await send('gossip/history?' + new URLSearchParams({key}))).text();
+  return JSON.parse(json.replace(/"flags":(\d+)/g, '"flags":"$1"')).entries; // quotes within texts are escaped
+}
+
+/** Returns the page of an entry. Its field has the user's draft, or else the present value. */
 export function entry(key) {
-  const info = el('p.lead'), notice = el('p.error', {role: 'alert'});
-  const field = el('textarea', {id: 'value', rows: 5, spellcheck: 'false', readonly: true, oninput: () => update()});
+  const info = el('p.lead'), notice = el('p.error', {role: 'alert'}), readOnly = readOnlyHint();
+  const field = el('textarea', {id: 'value', rows: 5, spellcheck: 'false', readonly: true, oninput: () => edit(field.value)});
   const binary = el('p.empty', {hidden: true}, 'The value is not text. Read it with gossip kv get.');
   const guards = el('div', {role: 'status'}), result = el('div', {role: 'status'});
+  let shown, text = null; // the present entry, and its value if that is text
+  let ready = false, marked = false, saving = false;
+  let problem, failure = ''; // the error of the last reading, and the text of that of the last action
+  let readings = 0, readFor, readAt = 0; // readFor is the stamp in update that has caused the last reading
+  let readStatus, compared; // compared is the version in the last comparison
 
-  /** @type {(verb: string, params?: object, body?: string) => Promise<void>} */
-  const change = async (verb, params, body) => {
+  const present = () => shown?.version ?? 0;
+  const flags = () => shown?.flags ?? '0';
+  const compareAgain = () => { readStatus = poller('gossip/replication?' + new URLSearchParams({key})); };
+
+  const edit = (typed, version = drafts.get(key)?.version ?? present()) => {
+    setDraft(key, typed === text && !saving ? undefined : {text: typed, version});
+    update();
+  };
+
+  /** Reads the present value and the history. Only the latest call has an effect. */
+  const load = async () => {
+    const reading = ++readings;
+    readAt = Date.now();
+    const {history, error} = await readHistory(key).then(history => ({history}), error => ({error}));
+    if (reading !== readings) return;
+    problem = error;
+    if (history) {
+      const before = present(), wasMarked = marked;
+      shown = history[0]?.deleted ? undefined : history[0];
+      text = shown ? decode(shown.value) : '';
+      mark(history[0]?.protected ?? (!shown && marked)); // a key without a version has no history
+      if (!ready || present() !== before || marked !== wasMarked) compareAgain();
+      ready = true;
+      if (!saving && drafts.get(key)?.text === text) setDraft(key);
+      versions.update(history.map(({value, ...e}) => ({...e, text: decode(value), present: e.version === shown?.version})));
+    }
+    update();
+  };
+
+  const mark = isProtected => {
+    if (marked && !isProtected) failure = ''; // a refusal because of the protection is outdated
+    marked = Boolean(isProtected);
+    const listed = state.entries?.get(key); // the stream does not report marks
+    if (listed) listed.protected = marked;
+  };
+
+  /**
+   * Returns a button that changes the entry. Its error is not beside it, because a change can hide it.
+   * @type {(label: string, run: () => Promise<void>, props?: object) => HTMLElement}
+   */
+  const changer = (label, run, props) => action(label, async () => {
+    failure = '';
     fill(result, {}, outcome);
-    const response = await send(`gossip/entries/${verb}?` + new URLSearchParams({key, ...params}), {method: 'POST', body});
-    fill(result, await response.json(), outcome);
+    await run().catch(error => { failure = error.message; });
+    update();
+    load();
+  }, props);
+
+  /** @type {(verb: string, params?: object, body?: string) => Promise<object>} */
+  const change = async (verb, params, body) => {
+    const response = await (await send(`gossip/entries/${verb}?` + new URLSearchParams({key, ...params}), {method: 'POST', body})).json();
+    fill(result, response, outcome);
+    return response;
   };
 
   /**
@@ -77,129 +143,128 @@ export function entry(key) {
    * @returns {Promise<boolean>}
    */
   const confirmed = async question => {
-    const [present] = (await get('gossip/history?' + new URLSearchParams({key}))).entries;
-    const ends = !present?.protected && (present?.rollout || running(key)) &&
+    const [latest] = (await get('gossip/history?' + new URLSearchParams({key}))).entries;
+    const ends = !latest?.protected && (latest?.rollout || running(key)) &&
       `This ends the running rollout of ${key}. All members get the change at once, without a drain.`;
     return ends ? confirm(`${ends} ${question || 'Save anyway?'}`) : !question || confirm(question);
   };
-  const save = action('Save', async () => {
-    if (!await confirmed('')) return;
-    await change('put', {flags: shown?.flags ?? 0}, field.value);
-    await load();
+  const save = changer('Save', async () => {
+    const sent = field.value, params = {flags: flags(), if: drafts.get(key)?.version ?? present()};
+    saving = true;
+    try {
+      if (!await confirmed('')) return;
+      const [written] = (await change('put', params, sent)).entries;
+      [shown, text] = [{...written, flags: params.flags}, sent];
+      compareAgain();
+      const typed = drafts.get(key)?.text ?? sent; // the user may have continued
+      setDraft(key, typed === sent ? undefined : {text: typed, version: written.version});
+    } finally {
+      saving = false;
+    }
   }, {class: 'primary'});
-  const discard = action('Discard changes', async () => { await load(); });
-  const remove = action('Delete', async () => {
+  const discard = changer('Discard changes', async () => setDraft(key));
+  const remove = changer('Delete', async () => {
+    const version = present();
     if (!await confirmed(`Delete ${key} on all members?`)) return;
-    await change('delete');
-    await load();
+    await change('delete', {if: version});
+    setDraft(key);
   }, {class: 'danger'});
-  const protect = action('Protect', () => change('protect').then(check));
-  const unprotect = action('Remove the protection', () => change('unprotect').then(check));
-  const buttons = el('div.buttons', null, save, discard, remove, protect, unprotect);
+  const protector = (label, verb) => changer(label, async () => {
+    await change(verb);
+    mark(verb === 'protect');
+    compareAgain();
+  });
+  const actions = [save, discard, remove, protector('Protect', 'protect'), protector('Remove the protection', 'unprotect')];
+  const offer = offerer(actions);
+
+  const theirs = el('div');
+  const keep = action('Keep my text', () => {
+    failure = '';
+    edit(field.value, present());
+    field.focus();
+  });
+  const conflict = el('div.conflict', {hidden: true}, theirs, keep);
   const replication = el('div', {role: 'status'}), members = new List({key: m => m.name, row: copy, size: 30});
   const versions = new List({key: e => e.version, row: version, empty: 'This agent remembers no versions.', size: 20});
-  const waves = rolloutForm();
-  const compareAll = action('Check again', () => check());
-  let shown, text = null; // the present value
-  let started = false, ready = false, problem = '';
-  let seen; // the version in the list of entries that is shown, or that caused the last reading
-  let marked = false; // the key is protected
-  let stage = '', following = false; // of the rollout at the last reading
-
-  const edited = () => text !== null && field.value !== text;
-
-  /** Shows the present value. */
-  const load = async () => {
-    const typed = field.value;
-    const history = (await get('gossip/history?' + new URLSearchParams({key}))).entries;
-    shown = history[0]?.deleted ? undefined : history[0];
-    marked = Boolean(history[0]?.protected);
-    text = shown ? decode(shown.value) : '';
-    if (field.value === typed) field.value = text ?? ''; // the user may have begun to edit since
-    ready = true;
-    problem = '';
-    versions.update(history.map(({value, ...e}) =>
-      ({...e, text: decode(value), present: e.version === shown?.version})));
+  const waves = rolloutForm(sent => drafts.get(key)?.text === sent.text && setDraft(key));
+  const compareAll = action('Check again', () => {
+    compareAgain();
     update();
-    await check();
-  };
-
-  /** Compares the members. */
-  const check = async () => {
-    fill(replication, [], () => el('p.hint', null, 'Comparing the members …'));
-    const status = await get('gossip/replication?' + new URLSearchParams({key}));
-    marked = Boolean(status.protected);
-    const listed = state.entries?.get(key); // the stream does not report marks
-    if (listed) listed.protected = marked;
-    update();
-    const faulty = m => m.candidate || !['same', 'unknown'].includes(m.status) || (m.handlers ?? []).some(h => h.state !== 'done');
-    fill(replication, status, verdict);
-    members.update(status.members.filter(faulty).concat(status.members.filter(m => !faulty(m) && m.handlers?.length)));
-  };
+  });
 
   function version(e) {
-    const edit = () => {
-      field.value = e.text;
-      update();
+    const restore = () => {
+      edit(e.text);
       field.focus();
     };
     const use = !e.deleted && e.text !== null && !e.present && may('write');
     return el('li.event.' + (e.deleted ? 'off' : 'ok'), null, ago(e.time), el('div', null,
       `${e.deleted ? 'deleted' : bytes(e.size)} by ${e.written_by}`, e.present && ' (present value)',
-      use && [' ', el('button.plain', {type: 'button', onclick: edit}, 'Edit this version')],
+      use && [' ', el('button.plain', {type: 'button', onclick: restore}, 'Edit this version')],
       !e.deleted && e.text &&
         el('pre.value', null, e.text.length > 300 ? e.text.slice(0, 300) + ' …' : e.text)));
   }
 
+  /** Compares the members. stage is that of the key's rollout. */
+  const showReplication = stage => {
+    const stamp = [stage, countBy(state.members.values(), statusOf)];
+    const {value: status, error} = readStatus(stamp, Math.max(4000, 100 * state.members.size));
+    fill(replication, [status, error], () => status ? verdict(status) : el('p.hint', null, error ?? 'Comparing the members …'));
+    const faulty = m => m.candidate || !['same', 'unknown'].includes(m.status) || (m.handlers ?? []).some(h => h.state !== 'done');
+    const all = status?.members ?? [];
+    members.update(all.filter(faulty).concat(all.filter(m => !faulty(m) && m.handlers?.length)));
+    if (!status) return;
+    mark(status.protected);
+    compared = status.entry?.version;
+  };
+
   const update = () => {
     loadEntries();
-    const newest = state.entries?.get(key)?.version;
-    if (newest === shown?.version) seen = newest;
-    const news = state.entries && newest !== seen, rollout = running(key);
-    const reached = rollout ? JSON.stringify([rollout.id, rollout.state, rollout.wave, rollout.reason]) : '';
-    if (!started || news && !edited()) {
-      started = true;
-      seen = newest;
-      stage = reached;
-      load().catch(error => {
-        problem = error.message;
-        update();
-      });
-      return;
+    const rollout = running(key), stage = rollout && [rollout.id, rollout.state, rollout.wave, rollout.reason];
+    if (ready) showReplication(stage);
+    // The list lacks the agents' own keys, and a promotion does not change it on a member with the candidate.
+    const stamp = JSON.stringify([state.entries && (state.entries.get(key)?.version ?? 0), compared, stage]);
+    const retry = problem && !(problem instanceof Denied) && Date.now() - readAt > 4000;
+    if (stamp !== readFor || retry) {
+      readFor = stamp;
+      load();
     }
-    if (reached !== stage && !following) { // a promotion is no news on a member with the candidate
-      [stage, following] = [reached, true];
-      (rollout || edited() ? check() : load()).catch(error => { problem = error.message; }).finally(() => {
-        following = false;
-        update();
-      });
-    }
-    fill(guards, [marked, rollout], () => guardNotes(marked, rollout));
-    protect.hidden = !may('write') || !ready || marked || key.startsWith('_');
-    unprotect.hidden = !may('write') || !marked;
-    const message = problem ||
-      (news ? 'This entry has changed since you began to edit. Save replaces the other change.' : '');
-    if (notice.textContent !== message) notice.textContent = message;
-    const writable = may('write') && text !== null;
+
+    const draft = ready ? drafts.get(key) : undefined, value = draft?.text ?? text ?? '';
+    const outdated = Boolean(draft) && !saving && draft.version !== present();
+    const writable = may('write') && (text !== null || Boolean(draft));
+    if (field.value !== value) field.value = value;
     field.readOnly = !writable;
-    binary.hidden = !shown || text !== null;
+    binary.hidden = !shown || text !== null || Boolean(draft);
     field.hidden = !binary.hidden || !ready && Boolean(problem);
-    save.hidden = !writable || !edited() && Boolean(shown);
-    discard.hidden = !edited();
-    waves.update(writable && edited() ? {key, text: field.value, flags: shown?.flags ?? 0, version: shown?.version ?? 0} : null);
-    remove.hidden = !may('write') || !shown;
+    readOnly.hidden = may('write');
+    conflict.hidden = !outdated;
+    fill(theirs, outdated && [shown?.written_by, text], data => data && otherValue(...data));
+    fill(notice, outdated ? 'This entry has changed since you began to edit. Your text is not saved. ' +
+      'Discard it, or keep it and save it in place of the other value.' : failure || (problem?.message ?? ''), message => message);
+    fill(guards, [marked, rollout], () => guardNotes(marked, rollout));
+    offer([writable, draft, may('write') && shown, may('write') && ready && !marked && !key.startsWith('_'), may('write') && marked]);
+    block(save.firstChild, 'nothing to save', outdated || !draft && Boolean(shown));
+    waves.update(writable && draft && !outdated ? {key, text: draft.text, flags: flags(), version: draft.version} : null);
     if (!ready) return;
     fill(info, shown ? [shown.size, shown.time, shown.written_by] : null, e =>
       e ? [bytes(e[0]), ', changed ', ago(e[1]), ` by ${e[2]}`] : 'There is no entry with this key.');
   };
 
-  return {title: key, update, node: el('section', null,
+  return {title: key, update, level: () => problem instanceof Denied ? 'read' : 'write', node: el('section', null,
     el('p.crumbs', null, el('a', {href: link('entries')}, 'Entries')), el('h1.mono', null, key), info, guards,
-    el('section.card', null, el('h2', null, el('label', {for: 'value'}, 'Value')), field, binary, notice, buttons, result),
+    el('section.card', null, el('h2', null, el('label', {for: 'value'}, 'Value')), el('div.pair', null, field, conflict),
+      binary, notice, readOnly, el('div.buttons', null, actions), result),
     waves.node,
     el('section.card', null, el('h2', null, 'Replication'), replication, members.node, compareAll),
     el('section.card', null, el('h2', null, 'History'), versions.node))};
 }
+
+/** @type {(writer: string | undefined, text: string | null) => (HTMLElement | false)[]} */
+const otherValue = (writer, text) => [
+  el('p.hint', null, writer === undefined ? 'The entry was deleted.' : `The other value, by ${writer}${text === null ? ', is not text.' : ':'}`),
+  Boolean(text) && el('pre.value', {tabindex: 0}, text),
+];
 
 /** @type {(marked: boolean, r?: import('./rollouts.js').Rollout) => (HTMLElement | false | undefined)[]} */
 const guardNotes = (marked, r) => [

@@ -1,8 +1,8 @@
 // The latest user events, and a form that sends one and shows what each member did.
 
-import {clockTime, countList, el, fill, List, statusLabel} from './dom.js';
+import {clock, clockTime, countList, el, fill, List, statusLabel} from './dom.js';
 import {compare, countBy, plural, tone} from './model.js';
-import {may, messages, notify, onlyDiscovers, send, state} from './state.js';
+import {announce, may, messages, notify, onlyDiscovers, send, silence, state} from './state.js';
 
 let sent; // the latest event of this page, with a receipt for each member
 
@@ -37,8 +37,9 @@ export function events() {
     results.hidden = !sent;
     if (sent) {
       const list = [...sent.receipts.values()];
-      fill(result, [sent.name, sent.payload, sent.done, sent.error, countBy(list, r => r.status), sent.down.length], progress);
+      fill(result, [sent.name, sent.payload, sent.ended, sent.error, countBy(list, r => r.status), sent.down.length], progress);
       const rank = r => ['bad', 'warn', 'busy', 'ok', 'off'].indexOf(tone(r.status));
+      receipts.node.hidden = list.length === 0;
       receipts.update(list.sort((a, b) => rank(a) - rank(b) || compare(a.name, b.name)));
     }
     unreadable.hidden = !onlyDiscovers();
@@ -47,43 +48,65 @@ export function events() {
   }};
 }
 
+const longestWait = 600; // seconds for which the agent follows handlers
+const confirmation = 10_000; // milliseconds until the first receipt
+
 async function fire(name, payload, alive) {
-  const receipts = new Map(alive.map(m => [m.name, {name: m.name, status: 'pending'}]));
-  const event = sent = {name, payload, done: false, error: '', receipts, down: []};
+  if (sent?.receipts.size) sent.stream.abort(); // without a receipt, it may not have been sent yet
+  const stream = new AbortController();
+  const event = sent = {name, payload, ended: 0, error: '', receipts: new Map(), down: [], stream};
+  const giveUp = text => () => stream.abort(new Error(text));
+  announce(stream, giveUp('Other tabs need the connections to the agent, so further results are not shown.'));
+  // An agent that has not reached its cluster waits for it, but must not send the event minutes later.
+  const unconfirmed = setTimeout(giveUp('The agent has not confirmed the event. If it is not under Received, it was not sent.'), confirmation);
+  let silent;
+  const heard = () => {
+    clearTimeout(silent);
+    silent = setTimeout(giveUp('The agent does not answer.'), silence);
+  };
   notify();
   try {
     const response = await send('gossip/event', {
-      method: 'POST', headers: {Accept: 'text/event-stream'}, body: new URLSearchParams({name, payload}),
+      method: 'POST', headers: {Accept: 'text/event-stream'}, signal: stream.signal,
+      body: new URLSearchParams({name, payload, wait: longestWait}),
     });
-    for await (const {kind, data} of messages(response)) {
+    let done = false;
+    for await (const {kind, data} of messages(response, heard)) {
+      clearTimeout(unconfirmed);
+      if (kind === 'error') throw new Error(data);
+      if (event.receipts.size === 0) event.receipts = new Map(alive.map(m => [m.name, {name: m.name, status: 'pending'}]));
       if (kind === 'receipt') event.receipts.set(data.name, data);
       if (kind === 'result') Object.assign(event, {receipts: new Map(data.members.map(r => [r.name, r])), down: data.down ?? []});
-      if (kind === 'error') throw new Error(data);
-      event.done = kind === 'result';
+      done = kind === 'result';
       notify();
     }
-    if (!event.done) throw new Error('The agent stopped before all members had answered.');
+    if (!done) throw new Error('The agent stopped before all members had answered.');
   } catch (error) {
-    event.error = error.message;
-    notify();
+    event.error = (stream.signal.reason ?? error).message;
   }
+  event.ended = Date.now() + clock.skew;
+  clearTimeout(unconfirmed);
+  clearTimeout(silent);
+  stream.abort();
+  notify();
 }
 
-function progress([name, payload, done, error, counts, down]) {
+function progress([name, payload, ended, error, counts, down]) {
   const all = Object.values(counts).reduce((a, b) => a + b, 0);
   const {pending = 0, silent = 0, missing = 0, failed = 0, lost = 0, died = 0, waiting = 0, running = 0, unknown = 0} = counts;
-  const reached = all - pending - silent - missing;
-  const bar = el('progress', {max: all, value: reached, 'aria-label': 'Members with the event'});
-  const faults = failed + lost + died + silent + missing;
-  const text = error || (!done ? `${reached} of ${plural(all, 'member')} have the event …`
-    : faults ? `${plural(faults, 'member')} did not handle the event.`
-      : waiting + running ? `All members have the event. Handlers still run on ${plural(waiting + running, 'member')}.`
-        : counts['no-handler'] === all ? 'No member has a handler for this event.'
-          : unknown ? `No handler is known to have failed. There is no result from ${plural(unknown, 'member')}.`
-            : `All ${plural(all, 'member')} have the event, and no handler failed.`);
+  const reached = all - pending - silent - missing, busy = waiting + running;
+  const bar = all > 0 && el('progress', {max: all, value: reached, 'aria-label': 'Members with the event'});
+  const faults = failed + lost + died + (ended ? silent + missing : 0);
+  const text = error || (faults ? `${plural(faults, 'member')} did not handle the event.`
+    : all === 0 ? 'Sending the event …'
+      : reached < all ? `${reached} of ${plural(all, 'member')} have the event …`
+        : busy ? `All members have the event. Handlers ${ended ? 'had not ended' : 'still run'} on ${plural(busy, 'member')}.`
+          : counts['no-handler'] === all ? 'No member has a handler for this event.'
+            : unknown ? `No handler is known to have failed. There is no result from ${plural(unknown, 'member')}.`
+              : `All ${plural(all, 'member')} have the event, and no handler failed.`);
   return [el('h2', null, `${name} `, el('span.hint', null, payload)), bar,
-    el(error || done && faults ? 'p.error' : 'p', null, text, down > 0 && ` ${plural(down, 'member')} had failed before.`),
-    countList(counts)];
+    el(error || faults ? 'p.error' : 'p', null, text, down > 0 && ` ${plural(down, 'member')} had failed before.`),
+    countList(counts), ended > 0 && all > 0 && el('p.hint', null, 'The results are from ', clockTime(ended))];
 }
 
 const receipt = r => el('li.instance', null, statusLabel(r.status), el('div', null, r.name,

@@ -2,10 +2,10 @@
 
 import {action, ago, clockTime, el, fill, link, List, statusLabel} from './dom.js';
 import {
-  byImportance, compare, countBy, distance, dnsLabel, matches, milliseconds, plural, statusOf, tone,
+  byImportance, compare, countBy, distance, dnsLabel, matches, milliseconds, plural, stateSince, statusOf, tone,
   versionOf, words,
 } from './model.js';
-import {get, notify, poller, refreshCoordinates, state} from './state.js';
+import {notify, poller, refreshCoordinates, state} from './state.js';
 import {networkTest} from './networktest.js';
 
 const roundTrip = name => name === state.node ? undefined
@@ -51,7 +51,7 @@ export function members(params) {
     sorted = known.concat([...left.values()]).sort(byImportance);
     const filter = words(input.value), found = filter.length ? sorted.filter(m => matches(m, filter)) : sorted;
     fill(chips, [countBy(sorted, statusOf), input.value], ([counts, text]) => Object.entries(counts).map(([status, n]) =>
-      el('button.chip', {type: 'button', 'aria-pressed': String(text === status), onclick: () => {
+      el('button.chip', {type: 'button', 'data-key': status, 'aria-pressed': String(text === status), onclick: () => {
         input.value = text === status ? '' : status;
         input.dispatchEvent(new Event('input'));
       }}, statusLabel(status, `${n} ${status}`))));
@@ -84,23 +84,33 @@ export function member(name) {
     key: e => [e.time, e.by, e.kind, e.text].join(), row: entry, empty: 'This agent has observed nothing.',
   });
   const source = el('p.hint');
-  let all = false, seen, loading = false, since;
-  const load = async () => {
-    const story = await get(`gossip/why?${new URLSearchParams({node: name})}${all ? '&all' : ''}`);
-    log.update(story.entries.toReversed().map(e => ({...e, by: all && e.by})));
-    since = story.since;
-    const silent = story.observers.filter(o => o.error).length;
-    source.textContent = `As observed by ${all ? plural(story.observers.length - silent, 'agent') : state.node}` +
-      (all && silent ? `; ${silent} did not answer.` : '.');
+  const why = 'gossip/why?' + new URLSearchParams({node: name}), readOwn = poller(why), readAll = poller(why + '&all');
+  let asked = 0; // how often the user has asked all agents
+
+  /** Returns since when the member has its status. A suspicion does not change the member, so it polls. */
+  const showHistory = m => {
+    const stamp = [m?.status, m?.since, m?.flapping, m?.addr, m?.tags, asked];
+    const all = asked ? readAll(stamp, Math.max(10_000, 200 * state.members.size)) : {};
+    const {value: story, error} = all.value ? all : readOwn(stamp, 4000);
+    const silent = story?.observers.filter(o => o.error).length, problem = all.error ?? error;
+    log.node.hidden = !story;
+    log.update(story?.entries.toReversed().map(e => ({...e, by: all.value && e.by})) ?? []);
+    fill(source, [story && (all.value ? `As observed by ${plural(story.observers.length - silent, 'agent')}` +
+      (silent ? `; ${silent} did not answer. ` : '. ') : `As observed by ${state.node}. `), problem], texts => texts);
+    return story?.since;
   };
   const readChecks = poller('gossip/checks?' + new URLSearchParams({node: name}));
-  const askAll = action('Ask all agents', async () => { all = true; await load(); });
+  const askAll = action('Ask all agents', () => {
+    asked++;
+    notify();
+  });
   const node = el('section', null, head, facts, offers, el('section.card', null,
     el('h2', null, 'History'), el('div.toolbar', null, source, askAll), log.node),
   el('section.card', null, el('h2', null, 'Network'), networkTest(name)));
   return {title: name, node, update() {
     refreshCoordinates();
     const m = state.members.get(name);
+    const since = showHistory(m); // a removed member has a history, too
     fill(head, m ? [statusOf(m), m.since ?? since, m.note] : null, title);
     facts.hidden = offers.hidden = !m;
     if (m) {
@@ -108,16 +118,12 @@ export function member(name) {
       // A check can change without changing its instance, so the page also asks every few seconds.
       /** @type {Checks} */
       const checks = m.status === 'alive' && !m.serf && m.services.length > 0 ? readChecks(m.services, 3000) : {};
-      fill(offers, [m.services.map(s => ({...s, status: s.state})), checks], ([services, {value: byService = {}, error}]) => [
+      fill(offers, [m.services.map(s => ({...s, status: s.state, since: stateSince(m, s)})), checks], ([services, {value: byService = {}, error}]) => [
         el('h2', null, 'Services and checks'),
         services.length ? el('ul.list', null, services.map(s => instance(s, checksOf(byService, s.id))))
           : el('p.empty', null, 'This member offers no service.'),
         error && el('p.hint', null, `Single checks are not shown: ${error}`)]);
     }
-    const stamp = JSON.stringify(m ?? null); // a removed member has a history, too
-    if (stamp === seen || loading) return;
-    loading = true;
-    load().then(() => { seen = stamp; notify(); }, () => {}).finally(() => { loading = false; });
   }};
 
   function title(data) {

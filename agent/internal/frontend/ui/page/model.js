@@ -60,6 +60,13 @@ export function countBy(items, key) {
 /** The states of instances, the most important first. The agent decides them. */
 export const states = ['critical', 'down', 'flapping', 'held', 'warning', 'maintenance', 'draining', 'serving'];
 
+/**
+ * Returns since when an instance has its state, if that is known. Its own time is that of its checks.
+ * @type {(member: {since?: string}, instance: {state: string, since?: string}) => string | undefined}
+ */
+export const stateSince = (member, {state, since}) => ['down', 'held'].includes(state) ? member.since
+  : ['draining', 'flapping'].includes(state) ? undefined : since;
+
 /** Returns the services of the members by name: their instances, and how many can get requests. */
 export function services(members) {
   const found = new Map();
@@ -169,22 +176,29 @@ export const seconds = s => s % 60 ? `${s} s` : `${s / 60} min`;
 
 const together = 20_000; // milliseconds in which changes of the same kind are one event for the reader
 
-/** Combines changes of the same kind at about the same time. The newest ones come first. */
+/**
+ * Combines changes of the same kind at about the same time. The newest ones come first. A change joins
+ * no group from before the previous change of its member or instance, so their order stays.
+ */
 export function group(changes) {
-  const groups = [], open = new Map();
+  const groups = [], open = new Map(), previous = new Map();
   for (const {kind, service, name, time, text} of changes) {
     const key = `${kind} ${service}`, last = open.get(key);
-    if (last && time - last.time < together) {
+    const subject = `${service} ${name}`;
+    if (last && time - last.time < together && !(previous.get(subject) > last.position)) {
+      previous.set(subject, last.position);
       if (last.names.includes(name)) continue;
       last.count++;
       if (last.names.length < 3) last.names.push(name);
     } else {
-      const next = {key: `${time} ${key}`, kind, service, text, names: [name], count: 1, time};
+      const repeat = last?.time === time ? last.repeat + 1 : 0; // keys must differ
+      const next = {key: `${time} ${key} ${repeat}`, kind, service, text, names: [name], count: 1, time, repeat, position: groups.length};
+      previous.set(subject, next.position);
       open.set(key, next);
       groups.push(next);
     }
   }
-  return groups.reverse();
+  return groups.reverse().map(g => ({...g, position: undefined})); // it changes when old changes expire
 }
 
 /** Returns the DNS label of a service or member as the DNS server does (package zone). For one that is too long, it returns the name if that is plain, or ''. */

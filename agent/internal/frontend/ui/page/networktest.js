@@ -1,6 +1,6 @@
 // A test of the network between the agent and one member or all, as in 'gossip doctor'.
 
-import {action, el, List, statusLabel} from './dom.js';
+import {action, clock, clockTime, el, List, statusLabel} from './dom.js';
 import {milliseconds} from './model.js';
 import {send} from './state.js';
 
@@ -10,9 +10,10 @@ export function networkTest(node) {
   const findings = new List({key: f => [f.member, f.check, f.text].join(), row: finding, size: 30});
   findings.node.hidden = true;
   const run = action(node ? 'Test the connection' : 'Test the network', async () => {
-    const result = await (await send('gossip/doctor?' + new URLSearchParams({node}), {method: 'POST'})).json();
+    const signal = AbortSignal.timeout(300_000); // a large cluster with silent members takes long
+    const result = await (await send('gossip/doctor?' + new URLSearchParams({node}), {method: 'POST', signal})).json();
     verdict.replaceChildren(...result.verdict.map(line => el('li', null, line)),
-      el('li.hint', null, `The test took ${milliseconds(1000 * result.seconds)}.`));
+      el('li.hint', null, `The test took ${milliseconds(1000 * result.seconds)}, and ended at `, clockTime(Date.now() + clock.skew), '.'));
     const all = [{name: 'this agent', findings: result.agent ?? []}, ...result.members ?? []];
     const faults = all.flatMap(m => (m.findings ?? []).map(f => ({...f, member: m.name})))
       .filter(f => node || f.level === 'warn' || f.level === 'fault');

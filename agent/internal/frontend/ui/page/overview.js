@@ -16,14 +16,14 @@ const minutes = 60;
 const mostDeploys = 4;
 
 export function overview() {
-  const head = el('section.hero'), tiles = el('div.tiles'), chart = el('div.chart');
+  const head = el('section.hero'), tiles = el('div.tiles'), chart = el('div.chart'), covered = el('p.hint');
   const problems = new List({key: p => `${p.title} ${p.text}`, row: problem, size: 15});
   const verdict = el('p.empty'), readAttention = attentionReader();
-  const latest = new List({key: g => g.key, row: g => g.rollout ? rolloutChange(g) : change(g), empty: 'Nothing has changed in the last hour.', size: 15});
+  const latest = new List({key: g => g.key, row: g => g.rollout ? rolloutChange(g) : change(g), empty: 'No change is known.', size: 15});
   const deploys = deployCard(mostDeploys);
   const node = el('div', null, head, tiles, deploys.node, el('div.columns', null,
     el('section.card', null, el('h2', null, 'Needs attention'), problems.node, verdict, networkTest('')),
-    el('section.card', null, el('h2', null, 'Last hour'), chart, latest.node)));
+    el('section.card', null, el('h2', null, 'Recent changes'), covered, chart, latest.node)));
   return {title: 'Overview', node, update() {
     const members = [...state.members.values()], found = [...services(nodes()).values()];
     const status = countBy(members, statusOf);
@@ -42,10 +42,19 @@ export function overview() {
     verdict.hidden = !verdict.textContent;
     deploys.update(state.rollouts?.deployed ?? []);
     const changes = recentChanges(), steps = rolloutChanges();
+    fill(covered, Object.values(state.complete).map(time => time > Date.now() + clock.skew - minutes * 60_000 && time), coverage);
     fill(chart, buckets(changes.concat(steps)), histogram);
     latest.update(group(changes).concat(steps).sort((a, b) => b.time - a.time));
   }};
 }
+
+/**
+ * Says which changes the list has. A time is false if they are complete for the last hour.
+ * @type {(since: (number | false)[]) => unknown[]}
+ */
+const coverage = ([members, instances]) => [
+  'Members: ', members ? ['since ', clockTime(members)] : 'the last hour, or since this agent started', '. Instances: ',
+  instances ? ['since ', clockTime(instances), '; earlier changes may be missing'] : 'the last hour', '.'];
 
 /** @type {(attention: Attention) => string} */
 const verdictText = ({value, error}) => error ? `Unknown: ${error}` : !value ? 'Asking the members…'

@@ -1,11 +1,11 @@
 // A form that rolls out the edited value of an entry. It shows the plan before anything changes.
 
-import {action, el, fill, link} from './dom.js';
+import {action, clock, clockTime, el, fill, link} from './dom.js';
 import {plural} from './model.js';
 import {send} from './state.js';
 
 /** @typedef {import('./rollouts.js').Rollout} Rollout */
-/** @typedef {{key: string, text: string, flags: number, version: number}} Change version 0: a new key */
+/** @typedef {{key: string, text: string, flags: string, version: number}} Change version 0: a new key */
 
 const mostNames = 10; // of a wave
 
@@ -17,9 +17,10 @@ export const warnings = r => (r.warnings ?? []).map(text => el('p.reason.warn', 
 
 /**
  * Returns the form. Its update takes the change that the user has typed, or null to hide the form.
+ * @param {(change: Change) => void} started
  * @returns {{node: HTMLElement, update: (change: Change | null) => void}}
  */
-export function rolloutForm() {
+export function rolloutForm(started) {
   const text = {autocomplete: 'off', spellcheck: 'false', oninput: () => update(change)};
   const service = el('input', {...text, id: 'service', placeholder: 'web'});
   const tag = el('input', {...text, id: 'tag', placeholder: 'role=web'});
@@ -30,7 +31,7 @@ export function rolloutForm() {
   const result = el('div', {role: 'status'});
   /** @type {Change | null} */
   let change = null;
-  /** @type {{request: string, plan: Rollout} | undefined} */
+  /** @type {{request: string, plan: Rollout, time: number} | undefined} */
   let planned;
 
   const inputs = () => JSON.stringify([change, force.checked, [service, tag, ignore, pauseAfter, maxErrors].map(i => i.value)]);
@@ -45,21 +46,24 @@ export function rolloutForm() {
       ignore_checks: ignore.value.split(',').map(check => check.trim()).filter(Boolean),
       pause_after: Number(pauseAfter.value), max_errors: maxErrors.value.trim(), force: force.checked,
     };
-    const body = {key: change.key, value: base64(change.text), flags: change.flags, if: change.version, options};
-    return (await send('gossip/rollouts/start', {method: 'POST', body: JSON.stringify({...body, dry_run: dryRun})})).json();
+    const body = {key: change.key, value: base64(change.text), if: change.version, options, dry_run: dryRun};
+    const json = `{"flags":${change.flags},${JSON.stringify(body).slice(1)}`; // a number would round the flags
+    return (await send('gossip/rollouts/start', {method: 'POST', body: json})).json();
   };
   const show = action('Show the plan', async () => {
-    planned = {request: inputs(), plan: await request(true)};
+    planned = {request: inputs(), plan: await request(true), time: Date.now() + clock.skew};
     update(change);
   });
   const start = action('Start the rollout', async () => {
     const plan = await request(true); // the cluster may have changed since
     if (JSON.stringify(outline(plan)) !== JSON.stringify(outline(planned.plan))) {
-      planned.plan = plan;
+      Object.assign(planned, {plan, time: Date.now() + clock.skew});
       update(change);
       throw new Error('The plan has changed. Read it again.');
     }
-    location.hash = link('rollouts', (await request(false)).id);
+    const sent = change, {id} = await request(false);
+    started(sent);
+    location.hash = link('rollouts', id);
   }, {class: 'primary'});
   const node = el('section.card', {hidden: true}, el('h2', null, 'Or roll it out in waves'),
     el('div.toolbar', null, el('fieldset', null,
@@ -75,7 +79,8 @@ export function rolloutForm() {
     node.hidden = !change;
     if (planned?.request !== inputs()) planned = undefined;
     start.hidden = !planned;
-    fill(result, planned ? outline(planned.plan) : null, plan => plan && describe(plan));
+    fill(result, planned ? [outline(planned.plan), planned.time] : [], ([plan, time]) =>
+      plan && [...describe(plan), el('p.hint', null, 'Planned at ', clockTime(time))]);
   }
   return {node, update};
 }

@@ -1,7 +1,7 @@
 // The list of services, and the page of a service.
 
 import {action, ago, countList, el, fill, link, List, statusLabel} from './dom.js';
-import {compare, countBy, dnsLabel, plural, services, states, words} from './model.js';
+import {compare, countBy, dnsLabel, plural, services, states, stateSince, words} from './model.js';
 import {nodes, poller, state} from './state.js';
 import {aboutRequests, attentionReader, serviceProblems} from './attention.js';
 import {deployCard, deployedFor} from './deploys.js';
@@ -45,7 +45,7 @@ const row = s => el('li', null, el('a.row.service', {href: link('services', s.na
 
 /** Returns the page of a service. */
 export function service(name) {
-  const head = el('div'), dns = el('section.card');
+  const head = el('div'), dns = el('section.card'), readInfo = poller('gossip/info');
   const list = new List({key: i => `${i.member}/${i.id}`, row: instance, empty: 'No member offers this service.'});
   const deploys = deployCard(Infinity), readReleases = releaseReader(), unread = el('div');
   const more = el('p.hint', null, `The first ${rowsWithChecks} instances show their checks. For the others, open their member.`);
@@ -77,7 +77,8 @@ export function service(name) {
         el('span.pill.' + health(s), null, {ok: 'available', warn: 'degraded', bad: s.available ? 'fault' : 'down'}[health(s)])),
       el('p.lead', null, `${s.available} of ${plural(s.total, 'instance')} can get requests.`,
         s.broken > 0 && ` ${plural(s.broken, 'load balancer has', 'load balancers have')} a fault.`)]);
-    fill(dns, [state.info.dns?.addr, state.info.dns?.zone, found.instances.some(i => i.instance.port)], address);
+    const info = readInfo(null, 10000).value ?? state.info; // DNS starts late if its port was taken
+    fill(dns, [info.dns?.addr, info.dns?.zone, found.instances.some(i => i.instance.port)], address);
     const {sites, rules, active, checks} = state.links;
     failover.hidden = sites.length + rules.length === 0;
     if (!failover.hidden) {
@@ -96,7 +97,8 @@ export function service(name) {
       answers: member.status === 'alive' && !member.serf && !member.external,
       releases: member.status === 'alive' ? releases.of(member.name, instance.id) : [],
       host: instance.address || (member.external ? member.addr : member.addr.replace(/:\d+$/, '')),
-      status, reason: [instance.reason, status === 'down' ? member.note : instance.output].filter(Boolean).join(': '),
+      status, since: stateSince(member, instance), note: status === 'down' ? member.note : '',
+      output: status === 'down' ? '' : instance.output,
     })).sort((a, b) => states.indexOf(a.status) - states.indexOf(b.status) || troubled(b) - troubled(a) || compare(a.member, b.member));
     list.update(rows.map((row, n) => row.answers && n < rowsWithChecks ? {...row, ...readChecks(row, rows)} : row));
     more.hidden = rows.length <= rowsWithChecks;
@@ -156,21 +158,19 @@ const rowsWithChecks = 10;
  * Returns a function that returns the last answer of a member for the checks of an instance. The rows
  * of one member share a query.
  * @typedef {{member: string, id: string, status: string, output?: string}} Row
- * @returns {(row: Row, all: Row[]) => {checks: import('./members.js').Check[], unchecked?: string}}
+ * @returns {(row: Row, all: Row[]) => {checks: import('./members.js').Check[], unchecked?: string, output?: string}}
  */
 function checkReader() {
   const readers = new Map();
-  return ({member, id, output}, all) => {
+  return ({member, id, status, output}, all) => {
     if (!readers.has(member)) readers.set(member, poller('gossip/checks?' + new URLSearchParams({node: member})));
-    const stamp = all.filter(row => row.member === member).map(row => [row.id, row.status]);
+    const stamp = all.filter(row => row.member === member).map(row => [row.id, row.status, row.output]);
     const {value, error} = readers.get(member)(stamp, 10000);
     if (!value) return {checks: [], unchecked: error && `Single checks are not shown: ${error}`};
-    // The row already has the output of the first of the worst checks, but no page or output of a script.
-    const failing = checksOf(value, id).filter(c => c.status !== 'passing');
-    const inRow = failing.find(c => ['http', 'grpc', 'script'].includes(c.type)
-      ? output === `${c.name}: ${c.output}` : output?.startsWith(`${c.name}: `));
-    const checks = checksOf(value, id).map(c => failing.includes(c) && c !== inRow ? c : {...c, output: ''});
-    return {checks, unchecked: checks.length === 0 ? 'No health check' : undefined};
+    // The checks have the present outputs, so they replace the one that the member has published.
+    const checks = checksOf(value, id).map(c => c.status === 'passing' ? {...c, output: ''} : c);
+    const replaced = status !== 'maintenance' && checks.some(c => c.output);
+    return {checks, unchecked: checks.length === 0 ? 'No health check' : undefined, output: replaced ? '' : output};
   };
 }
 
@@ -181,12 +181,16 @@ const instanceClasses = deploying => deploying ? '.instance.deployed' : '.instan
 const columnTitles = deploying => el(`div${instanceClasses(deploying)}.titles.hint`, null,
   ['State', 'Instance', 'Requests', ...deploying ? ['Runs', 'Assigned release'] : []].map(text => el('span', null, text)));
 
+/** Members publish an output only when the status changes. Maintenance has a fixed text. */
+const reasonOf = ({reason, note, output, status}) =>
+  [reason, note, output && (status === 'maintenance' ? output : `${output} (when the status changed)`)].filter(Boolean).join(': ');
+
 const instance = i => el('li' + instanceClasses(i.deploying), null,
   statusLabel(i.status === 'serving' && troubled(i) ? 'warn' : i.status, i.status), el('div', null,
   i.external ? `${i.member} (external)` : el('a', {href: link('members', i.member)}, i.member),
   el('span.mono', null, ` ${i.host}${i.port ? ':' + i.port : ''}`),
   i.share !== 100 && ` weight ${i.share}`, i.priority > 0 && ` backup ${i.priority}`,
   (i.tags ?? []).map(text => [' ', el('span.tag', null, text)]), ' ', ago(i.since),
-  i.reason && el('pre', null, i.reason), i.runs?.differences?.map(d => el('span.detail', null, d.text)),
+  reasonOf(i) && el('pre', null, reasonOf(i)), i.runs?.differences?.map(d => el('span.detail', null, d.text)),
   i.checks?.length > 0 && el('ul', null, i.checks.map(check)), i.unchecked && el('span.detail', null, i.unchecked)),
   requestsCell(i.requests), i.deploying && [runsCell(i.runs), el('div.cell', {'data-label': 'Assigned'}, i.releases.map(releaseLabel))]);

@@ -6,10 +6,12 @@ import {statusOf} from './model.js';
 const base = '../v1/';
 // The token is for this tab and this path only: one proxy can serve several agents.
 const storage = 'gossip-token:' + new URL(base, location.href).pathname;
-const silence = 40_000; // the agent sends something every 15 seconds
+export const silence = 8000; // the agent sends something every 3 seconds
+const patience = 30_000; // for the answer to a request
 const hour = 3600_000;
-const maxHidden = 60_000; // browsers allow only six connections to an agent, so hidden tabs give theirs up
+const maxStreams = 4; // of all tabs: browsers allow only six connections to an agent, and requests need some
 const maxEvents = 500, maxChanges = 5000;
+const maxRecent = 1000; // changes of members that the agent returns
 
 export const state = {
   link: 'connecting', // or live, lost, paused, denied
@@ -19,8 +21,10 @@ export const state = {
   members: new Map(),
   external: new Map(), // the hosts of external services, in the form of members
   changes: [],        // of members and services in the last hour, oldest first
+  complete: {members: 0, instances: 0}, // since when no change is missing
   events: [],         // user events, newest first
   entries: null,      // of the key-value store by key, once loadEntries was called
+  entriesRead: 0,     // when they were listed; the stream does not report protections
   entriesProblem: '', // why they cannot be read
   coordinates: new Map(),
   /** @type {import('./deploys.js').Deploys | null} */
@@ -43,18 +47,18 @@ export function notify() {
   }, Math.max(0, notified + 200 - performance.now()));
 }
 
-class Denied extends Error {}
+export class Denied extends Error {}
 
-/** Sends a request to the agent. Errors have a text for the user. */
+/** Sends a request to the agent. Errors have a text for the user. A signal replaces the timeout. */
 export async function send(path, options = {}) {
   const headers = new Headers(options.headers);
   const token = sessionStorage.getItem(storage);
   if (token) headers.set('X-Gossip-Page-Token', token);
   let response;
   try {
-    response = await fetch(base + path, {...options, headers, cache: 'no-store'});
+    response = await fetch(base + path, {signal: AbortSignal.timeout(patience), ...options, headers, cache: 'no-store'});
   } catch {
-    throw new Error('The agent does not answer.');
+    throw new Error('The agent does not answer.' + (options.method === 'POST' ? ' It may have got the request.' : ''));
   }
   if (response.ok) return response;
   const proxy = response.headers.get('Content-Type')?.startsWith('text/html'); // the agent's errors are plain text
@@ -62,7 +66,27 @@ export async function send(path, options = {}) {
   throw response.status === 403 ? new Denied(text) : new Error(text);
 }
 
-export const get = async path => (await send(path)).json();
+export const get = async (path, options) => (await send(path, options)).json();
+
+let oldest;
+
+/**
+ * Notes that a view shows an answer from some time. The frame of the page names the oldest one.
+ * @type {(time: number, what?: string) => void}
+ */
+export function noteRead(time, what = 'Some details') {
+  if (time && !(oldest?.time < time)) oldest = {time, what};
+}
+
+/**
+ * Returns the oldest answer that was noted since the last call, unless it is recent.
+ * @type {() => {time: number, what: string} | null}
+ */
+export function takeOldestRead() {
+  const found = oldest;
+  oldest = undefined;
+  return Date.now() - found?.time > 20_000 ? found : null;
+}
 
 /**
  * Returns a function that returns the last answer for a path. It asks again when its stamp changes,
@@ -86,6 +110,7 @@ export function poller(path) {
         }, maxAge / 10);
       });
     }
+    noteRead(read);
     return answer;
   };
 }
@@ -99,6 +124,39 @@ export function signIn(token) {
   location.reload();
 }
 
+const draftStorage = 'gossip-drafts:' + new URL(base, location.href).pathname;
+
+/**
+ * The values that the user has typed and not saved, by key, with the version that was edited. Like the
+ * token, they last until the tab is closed.
+ * @type {Map<string, {text: string, version: number}>}
+ */
+export const drafts = new Map(JSON.parse(sessionStorage.getItem(draftStorage) ?? '[]'));
+
+/**
+ * Replaces or deletes a draft.
+ * @type {(key: string, draft?: {text: string, version: number}) => void}
+ */
+export function setDraft(key, draft) {
+  if (draft) drafts.set(key, draft);
+  else drafts.delete(key);
+  sessionStorage.removeItem(draftStorage);
+  try {
+    sessionStorage.setItem(draftStorage, JSON.stringify([...drafts]));
+    window.onbeforeunload = null;
+  } catch { // the storage is full, so the browser must ask before a reload
+    window.onbeforeunload = event => event.preventDefault();
+  }
+}
+
+/** Ends the session. Drafts can have secrets, so they end with it. */
+export function signOut() {
+  const keys = [...drafts.keys()];
+  if (keys.length && !confirm(`Sign out, and discard your unsaved changes of ${keys.join(', ')}?`)) return;
+  for (const key of keys) setDraft(key);
+  signIn('');
+}
+
 export const may = level => level === 'read' || state.level === 'operate' || state.level === level;
 
 /**
@@ -107,10 +165,10 @@ export const may = level => level === 'read' || state.level === 'operate' || sta
  */
 export const onlyDiscovers = () => state.info.gossip?.client_level === 'discover';
 
-async function findLevel() {
+async function findLevel(signal) {
   for (const level of ['operate', 'write']) {
     try {
-      await send('gossip/level/' + level, {method: 'POST'}); // behind a proxy, POST can need a token while GET does not
+      await send('gossip/level/' + level, {method: 'POST', signal}); // behind a proxy, POST can need a token while GET does not
       return level;
     } catch (error) {
       if (!(error instanceof Denied)) throw error;
@@ -137,12 +195,19 @@ export async function* messages(response, alive = () => {}) {
   }
 }
 
+/** Completes a node of a change, which may have only the instances that have changed. */
+const whole = (old, m) => !m.partial ? m
+  : {...m, partial: undefined, services: old.services.map(s => m.services.find(n => n.id === s.id && n.name === s.name) ?? s)};
+
+/** An agent can get the name of its cluster when it becomes ready. If that fails, the stream ends, too. */
+const refreshInfo = () => get('gossip/info').then(info => { state.info = info; }, () => {}).then(notify);
+
 /**
  * Applies the external nodes of a view or a change.
  * @param {{external?: {name: string}[], removed_external?: string[]}} data
  */
 function receiveExternal(data) {
-  for (const node of data.external ?? []) state.external.set(node.name, {...node, external: true});
+  for (const node of data.external ?? []) state.external.set(node.name, {...whole(state.external.get(node.name), node), external: true});
   for (const name of data.removed_external ?? []) state.external.delete(name);
 }
 
@@ -154,16 +219,19 @@ const receive = {
     const members = new Map(data.members.map(m => [m.name, m]));
     Object.assign(state, {node: data.node, doubt: data.doubt ?? '', waits: data.waits ?? [], members, external: new Map()});
     receiveExternal(data);
+    const identity = c => JSON.stringify([c.name, c.id, c.time, c.kind]), known = new Set(state.changes.map(identity));
     const since = data.members.flatMap(m => m.services.filter(s => s.since).map(s => serviceChange(m, s)));
-    state.changes = state.changes.concat(since).sort((a, b) => a.time - b.time);
+    state.changes = state.changes.concat(since.filter(c => !known.has(identity(c)))).sort((a, b) => a.time - b.time);
+    state.complete.instances = now(); // agents keep only the last change of an instance
   },
   change(data) {
+    if (JSON.stringify(data.waits ?? []) !== JSON.stringify(state.waits)) refreshInfo();
     state.doubt = data.doubt ?? '';
     state.waits = data.waits ?? [];
     receiveExternal(data);
     for (const m of data.members) {
       record(state.members.get(m.name), m);
-      state.members.set(m.name, m);
+      state.members.set(m.name, whole(state.members.get(m.name), m));
     }
     for (const name of data.removed ?? []) {
       state.members.delete(name);
@@ -191,7 +259,7 @@ const receive = {
 
 const now = () => Date.now() + clock.skew;
 const serviceChange = (m, s) =>
-  ({time: Date.parse(s.since) || now(), kind: s.status, name: m.name, service: s.name, text: s.output ?? ''});
+  ({time: Date.parse(s.since) || now(), kind: s.status, name: m.name, service: s.name, id: s.id, text: s.output ?? ''});
 
 /** Adds the difference between two versions of a member to the changes. */
 function record(old, m) {
@@ -210,14 +278,40 @@ function record(old, m) {
 export function recentChanges() {
   const start = now() - hour;
   if (state.changes[0]?.time < start) state.changes = state.changes.filter(c => c.time >= start);
-  if (state.changes.length > maxChanges) state.changes = state.changes.slice(-maxChanges / 2);
+  if (state.changes.length > maxChanges) {
+    state.changes = state.changes.slice(-maxChanges / 2);
+    const first = state.changes[0].time, {members, instances} = state.complete;
+    state.complete = {members: Math.max(members, first), instances: Math.max(instances, first)};
+  }
   return state.changes;
+}
+
+/**
+ * Announces a stream to the other tabs of this address, until it is aborted. It calls giveWay when
+ * maxStreams newer streams are open.
+ * @type {(stream: AbortController, giveWay: () => void) => void}
+ */
+export function announce(stream, giveWay) {
+  const channel = new BroadcastChannel('gossip-streams'), opened = Date.now() + Math.random(), newer = new Set();
+  channel.onmessage = ({data}) => {
+    if (data.open && data.opened > opened) newer.add(data.opened);
+    else newer.delete(data.opened);
+    if (newer.size >= maxStreams) giveWay();
+  };
+  channel.postMessage({opened, open: true});
+  window.addEventListener('pagehide', () => stream.abort(), {signal: stream.signal});
+  stream.signal.addEventListener('abort', () => {
+    channel.postMessage({opened, open: false});
+    channel.close();
+  });
 }
 
 let abort = new AbortController();
 
 async function connect() {
   abort = new AbortController();
+  const {signal} = abort;
+  announce(abort, pause);
   let timeout = setTimeout(() => abort.abort(), silence); // a proxy may hold the whole answer back
   const alive = () => {
     state.contact = now();
@@ -226,16 +320,18 @@ async function connect() {
   };
   try {
     const [response, recent, info, level] = await Promise.all([
-      send('gossip/events?rollouts&sites&versions&past', {signal: abort.signal}), get('gossip/recent'), get('gossip/info'),
-      findLevel()]);
+      send('gossip/events?rollouts&sites&versions&past&partial', {signal}), get('gossip/recent', {signal}),
+      get('gossip/info', {signal}), findLevel(signal)]);
     const ahead = Date.parse(response.headers.get('Date')) - Date.now();
     clock.skew = Math.abs(ahead) > 5000 ? ahead : 0; // the header has whole seconds
     alive();
     const changes = recent.map(c => ({time: Date.parse(c.last), kind: c.kind, name: c.name, text: c.text ?? ''}));
-    Object.assign(state, {changes, info, level, entries: null});
+    state.complete.members = recent.length < maxRecent ? 0 : changes[0].time;
+    Object.assign(state, {changes: changes.concat(state.changes.filter(c => c.service)), info, level, entries: null});
     for await (const {kind, data} of messages(response, alive)) {
+      signal.throwIfAborted();
       receive[kind]?.(data);
-      if (kind === 'view' && state.link !== 'denied') state.link = 'live'; // else the user is signing in
+      if (kind === 'view') state.link = 'live';
       notify();
     }
   } finally {
@@ -245,23 +341,32 @@ async function connect() {
 }
 
 let wake = () => {};
-let hidden;
-document.addEventListener('visibilitychange', () => {
-  clearTimeout(hidden);
-  if (!document.hidden) {
-    if (state.link === 'paused') state.link = 'connecting';
-    notify();
-    return wake();
-  }
-  hidden = setTimeout(() => {
-    state.link = 'paused';
-    abort.abort();
-  }, maxHidden);
-});
+
+/** Gives the connection up for other tabs. */
+function pause() {
+  if (state.link === 'denied') return;
+  state.link = 'paused';
+  abort.abort();
+  notify();
+}
+
+/** Connects again, unless the tab is hidden. */
+export function resume() {
+  if (document.hidden) return;
+  if (state.link === 'paused') state.link = 'connecting';
+  notify();
+  wake();
+}
+
+document.addEventListener('visibilitychange', () => document.hidden ? pause() : resume());
+window.addEventListener('focus', resume);
 
 /** Follows the cluster until the agent rejects the token. */
 export async function follow() {
-  for (let pause = 500; ; pause = Math.min(2 * pause, 5000)) {
+  const woken = () => new Promise(resolve => { wake = resolve; });
+  if (document.hidden) pause();
+  for (let delay = 500; ; delay = Math.min(2 * delay, 5000)) {
+    while (state.link === 'paused') await woken();
     try {
       await connect();
     } catch (error) {
@@ -271,24 +376,25 @@ export async function follow() {
         return notify();
       }
     }
-    if (state.link === 'live') pause = 500;
-    if (state.link !== 'paused') state.link = 'lost';
+    if (state.link === 'live' || state.link === 'paused') delay = 500;
+    if (state.link === 'paused') continue;
+    state.link = 'lost';
     notify();
-    const woken = new Promise(resolve => { wake = resolve; });
-    if (state.link === 'paused') await woken;
-    else await Promise.race([woken, new Promise(resolve => { setTimeout(resolve, pause); })]);
+    await Promise.race([woken(), new Promise(resolve => { setTimeout(resolve, delay); })]);
   }
 }
 
-let loading = 0;
+let loading = 0, coordinatesRead = 0;
 
 /** Reads the network coordinates again after half a minute, or earlier if some are not known yet. */
 export async function refreshCoordinates() {
-  const pause = state.coordinates.size < state.members.size ? 5000 : 30_000;
-  if (state.link !== 'live' || Date.now() - loading < pause) return;
+  const interval = state.coordinates.size < state.members.size ? 5000 : 30_000;
+  if (Date.now() - coordinatesRead > 60_000) noteRead(coordinatesRead, 'Round trips');
+  if (state.link !== 'live' || Date.now() - loading < interval) return;
   loading = Date.now();
   try {
     state.coordinates = new Map((await get('coordinate/nodes')).map(c => [c.Node, c.Coord]));
+    coordinatesRead = Date.now();
     notify();
   } catch {
     loading = 0; // try again with the next update
@@ -310,7 +416,7 @@ export function loadEntries() {
       more = page.more;
       after = page.entries.at(-1)?.key ?? '';
     }
-    if (!missed) state.entries = found;
+    if (!missed) Object.assign(state, {entries: found, entriesRead: Date.now()});
     state.entriesProblem = '';
   })().catch(async error => {
     if (error instanceof Denied) {
