@@ -192,15 +192,27 @@ func recordSize(set *zone.RRset, i int) int {
 // wireLen returns the length of an uncompressed name. The zone has no names with escapes.
 func wireLen(name string) int { return len(name) + 1 }
 
+// allAddressesSize is the UDP payload size with which a client gets as many addresses as fit. HAProxy
+// and package dnsclient announce it. systemd-resolved announces only what fits into a packet.
+const allAddressesSize = maxMessage - 1
+
 // addAdditional adds the addresses of targets while there is room. Missing ones do not set the TC
 // bit: clients can ask for them (RFC 2181 section 9).
+//
+// systemd-resolved drops a reply if a name first appears beyond maxPointer and then repeats. It packs
+// the reply anew, without pointers to SRV targets. So the addresses end before they could get there.
 func (rep *reply) addAdditional(hosts []*zone.Host) {
+	names := 0 // octets of the owners without compression
 	seen := make(map[*zone.Host]struct{}, len(hosts))
 	for _, h := range hosts {
 		if _, dup := seen[h]; dup {
 			continue
 		}
 		seen[h] = struct{}{}
+		names += wireLen(h.Name)
+		if rep.size+names > maxPointer && rep.req.edns.size < allAddressesSize {
+			return
+		}
 
 		// The name of each record is compressed to a pointer to the target in the answer. In a long
 		// reply, a pointer may not reach the target, so count the full name.

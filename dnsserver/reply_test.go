@@ -87,6 +87,30 @@ func TestMoreThanTCPHolds(t *testing.T) {
 	}
 }
 
+// systemd-resolved drops a reply that has addresses after 16 KiB. HAProxy uses them.
+func TestAddressesOfManyTargets(t *testing.T) {
+	t.Parallel()
+	for _, tt := range []struct {
+		instances   int
+		payload     uint16
+		least, most int // addresses
+	}{
+		{150, 1232, 150, 150},
+		{280, 1232, 100, 200},
+		{600, 1232, 0, 0},
+		{600, 65508, 0, 0},
+		{600, 65535, 600, 600},
+	} {
+		r := newResponder(testZone(t, tt.instances, zone.OrderRandom))
+		r.fastPath = newFastPath(&r.settings, r.stats)
+		r.buffer = make([]byte, maxMessage)
+		got := ask(t, r, new(dns.Msg).SetQuestion("many.service.gossip.", dns.TypeSRV).SetEdns0(tt.payload, false), overTCP)
+		if addresses := len(got.Extra) - 1; len(got.Answer) != tt.instances || addresses < tt.least || addresses > tt.most {
+			t.Errorf("%+v: %d records and %d addresses", tt, len(got.Answer), addresses)
+		}
+	}
+}
+
 // A limit above the number of instances gives resolvers all records, and keeps the fast path.
 func TestHighLimitOfAnswers(t *testing.T) {
 	t.Parallel()

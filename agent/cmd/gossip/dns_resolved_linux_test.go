@@ -65,6 +65,8 @@ for i in 1 2 3 4 5 6 7 8; do
 	dig @127.0.0.53 +short +tries=3 +time=5 www.example
 	getent ahostsv4 web1.node.gossip | head -n 1
 done
+mv big.json members.json
+until [ "$(dig @127.0.0.53 +short +tries=1 +time=10 _big._tcp.service.gossip SRV | grep -c '^[0-9]')" = 600 ]; do sleep 0.1; done
 `
 
 const resolvedBus = `<!DOCTYPE busconfig PUBLIC "-//freedesktop//DTD D-Bus Bus Configuration 1.0//EN" "http://www.freedesktop.org/standards/dbus/1.0/busconfig.dtd">
@@ -106,8 +108,8 @@ func findResolved(t *testing.T) (libraries string) {
 }
 
 // TestSystemdResolved: with the printed unit, systemd-resolved always finds names of the zone and
-// other names, no matter where its other servers are configured. A list that contains both kinds of
-// servers is reported as a fault.
+// other names, no matter where its other servers are configured. It also passes on all SRV records
+// of a large service. A list that contains both kinds of servers is reported as a fault.
 func TestSystemdResolved(t *testing.T) {
 	if os.Getuid() != 0 {
 		t.Skip("resolvers of a host are tested in namespaces, which only root can make")
@@ -129,6 +131,7 @@ func TestSystemdResolved(t *testing.T) {
 				"unbound.conf": "server:\n  interface: 192.0.2.53\n  access-control: 0.0.0.0/0 allow\n  chroot: \"\"\n  username: \"\"\n  pidfile: \"\"\n  use-syslog: no\n" +
 					"  local-zone: \".\" static\n  local-data: \"www.example. A 192.0.2.80\"\nremote-control:\n  control-enable: no\n",
 				"members.json": `{"members": [{"name": "web1", "addr": "10.0.0.1:7946", "tags": {"svc:web": "80"}, "status": "alive"}]}`,
+				"big.json":     `{"members": [` + strings.TrimSuffix(bigService(), ",") + `]}`,
 			} {
 				if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
 					t.Fatal(err)

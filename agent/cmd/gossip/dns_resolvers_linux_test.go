@@ -91,14 +91,20 @@ mount --bind resolv.conf /etc/resolv.conf
 	return string(out)
 }
 
+// bigService returns members for a list in JSON, each followed by a comma. Their service big has more
+// instances than BIND and PowerDNS accept.
+func bigService() string {
+	var list strings.Builder
+	for i := range 600 {
+		fmt.Fprintf(&list, `{"name": "big-server-%d", "addr": "10.1.%d.%d:7946", "tags": {"svc:big": "80"}, "status": "alive"},`, i, i/250, 1+i%250)
+	}
+	return list.String()
+}
+
 // TestResolvers: with the configuration of 'gossip dns snippet', each resolver forwards the zone to
 // the agent. If the zone is signed, validating resolvers check the signatures.
 func TestResolvers(t *testing.T) {
 	needNamespaces(t, "dig", "getent", "unbound", "dnsmasq", "named", "pdns_recursor")
-	var big strings.Builder // more than BIND and PowerDNS accept
-	for i := range 600 {
-		fmt.Fprintf(&big, `{"name": "big%d", "addr": "10.1.%d.%d:7946", "tags": {"svc:big": "80"}, "status": "alive"},`, i, i/250, 1+i%250)
-	}
 	for _, tt := range []struct {
 		name, kind, run string
 		signed          bool
@@ -117,7 +123,7 @@ func TestResolvers(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
 			dir := t.TempDir()
-			members := `{"members": [` + big.String() + `
+			members := `{"members": [` + bigService() + `
 					{"name": "web1", "addr": "10.0.0.1:7946", "tags": {"role": "web", "port": "80"}, "status": "alive"},
 					{"name": "gone", "addr": "10.0.0.3:7946", "tags": {"svc:down": "80,drain"}, "status": "alive"},
 					{"name": "web2", "addr": "10.0.0.2:7946", "tags": {"role": "web", "port": "80"}, "status": "alive"}]}`

@@ -258,7 +258,8 @@ func (m *message) addSet(set *wireSet) bool {
 	if set.targets == nil {
 		return true
 	}
-	return m.addAdditional(set, order)
+	// The slow path limits the addresses of a reply that may exceed maxReply without compression.
+	return m.addAdditional(set, order) && len(m.out) <= maxReply/2
 }
 
 var ascending = func() (order [maxRecords]uint16) {
