@@ -144,8 +144,8 @@ func (f *feed) run(ctx context.Context, newer <-chan struct{}) {
 }
 
 // restAfter returns how long a source rests after some work. Work that grows with the cluster, such
-// as the decision for a service with thousands of instances, then takes about 0.5% of a core.
-func restAfter(work time.Duration) time.Duration { return min(200*work, maxRest) }
+// as the decision for a service with thousands of instances, then takes about 0.25% of a core.
+func restAfter(work time.Duration) time.Duration { return min(400*work, maxRest) }
 
 // publish passes the changes up to the newest snapshot to the streams, if there are any. It returns
 // a channel that is closed at the next snapshot. The caller holds mu.

@@ -25,7 +25,7 @@ export function attentionReader() {
     return read([
       countBy(state.members.values(), statusOf), countBy(instances, i => i.state),
       state.doubt, state.waits, state.links, allRollouts().map(r => r.state),
-    ], Math.max(4000, 200 * state.members.size, 20 * instances.length));
+    ], Math.max(4000, 200 * state.members.size, 50 * instances.length));
   };
 }
 

@@ -117,7 +117,7 @@ export function member(name) {
       fill(facts, [m.addr, m.tags, m.serf, versionOf(m), m.protocol, milliseconds(roundTrip(name)), state.info.dns?.zone], details);
       // A check can change without changing its instance, so the page also asks every few seconds.
       /** @type {Checks} */
-      const checks = m.status === 'alive' && !m.serf && m.services.length > 0 ? readChecks(m.services, 3000) : {};
+      const checks = m.status === 'alive' && !m.serf && m.services.length > 0 ? readChecks(m.services, checksAge(m)) : {};
       fill(offers, [m.services.map(s => ({...s, status: s.state, since: stateSince(m, s)})), checks], ([services, {value: byService = {}, error}]) => [
         el('h2', null, 'Services and checks'),
         services.length ? el('ul.list', null, services.map(s => instance(s, checksOf(byService, s.id))))
@@ -150,6 +150,12 @@ export function member(name) {
  * @typedef {{id: string, name: string, type: string, target: string, node: boolean, status: string, since?: string, output: string}} Check
  * @typedef {{value?: Object<string, Check[]>, error?: string}} Checks by the ID of the service; '' has those of the node
  */
+
+/**
+ * Returns the milliseconds after which the page asks a member for its checks again. Each answer has all of them.
+ * @type {(member: {services: object[]}) => number}
+ */
+export const checksAge = ({services}) => Math.max(3000, 200 * services.length);
 
 /**
  * Returns the checks of an instance, and then those of its node.

@@ -5,7 +5,7 @@ import {compare, countBy, dnsLabel, plural, services, states, stateSince, words}
 import {nodes, poller, state} from './state.js';
 import {aboutRequests, attentionReader, serviceProblems} from './attention.js';
 import {deployCard, deployedFor} from './deploys.js';
-import {check, checksOf, filterField, tableHead} from './members.js';
+import {check, checksAge, checksOf, filterField, tableHead} from './members.js';
 import {observer, requestsCell, runsCell, troubled} from './observed.js';
 import {releaseLabel, releaseReader} from './releases.js';
 import {serviceFailover} from './sites.js';
@@ -165,7 +165,7 @@ function checkReader() {
   return ({member, id, status, output}, all) => {
     if (!readers.has(member)) readers.set(member, poller('gossip/checks?' + new URLSearchParams({node: member})));
     const stamp = all.filter(row => row.member === member).map(row => [row.id, row.status, row.output]);
-    const {value, error} = readers.get(member)(stamp, 10000);
+    const {value, error} = readers.get(member)(stamp, Math.max(10000, checksAge(state.members.get(member))));
     if (!value) return {checks: [], unchecked: error && `Single checks are not shown: ${error}`};
     // The checks have the present outputs, so they replace the one that the member has published.
     const checks = checksOf(value, id).map(c => c.status === 'passing' ? {...c, output: ''} : c);
