@@ -41,6 +41,31 @@ func TestSuspendedAgent(t *testing.T) {
 	p.sees("Live")
 }
 
+// Each write of the page has a condition, which the store of an isolated agent refuses for a deleted key.
+func TestSaveWhileMostHostsAreSilent(t *testing.T) {
+	var processes []*harness.Process
+	agents := startWith(t, []string{"a", "b", "c", "d"}, nil, func(options []string) *harness.Process {
+		processes = append(processes, background(t, nil, "gossip", options...))
+		return processes[len(processes)-1]
+	})
+	agents[0].put(t, "kv/k", "old")
+	run(t, "kv", "rm", "k", "-rpc-addr="+agents[0].host+":7373")
+	p := open(t, agents[0].url())
+	p.sees("All 4 members are alive")
+	for _, process := range processes[1:] {
+		must(t, process.Signal(syscall.SIGSTOP))
+	}
+	p.sees("This list may be wrong")
+
+	p.visit("#/entries/k")
+	for _, value := range []string{"new", "changed"} {
+		p.fill("#value", value)
+		p.click("Save")
+		p.sees("(present value) " + value)
+		p.lacksButtons("Discard changes")
+	}
+}
+
 // processorTime returns the time that a process has run.
 func processorTime(b *testing.B, p *harness.Process) (sum time.Duration) {
 	b.Helper()
