@@ -34,6 +34,7 @@ func serveSite(t *testing.T) string {
 // search types a query, and returns the pages of the results, as paths of the repository.
 func (p *tab) search(query string) []string {
 	p.t.Helper()
+	p.until(`document.readyState === 'complete'`) // the button does nothing before its script has run
 	p.do(`document.querySelector('#mdbook-searchbar').checkVisibility() || document.querySelector('#mdbook-search-toggle').click()`)
 	p.fill("#mdbook-searchbar", query)
 	p.until(fmt.Sprintf(`document.querySelector('#mdbook-searchresults-header').textContent.includes(%q)`, query))
