@@ -39,6 +39,7 @@ func TestSlashesInKeys(t *testing.T) {
 		{"PUT", "kv/app/a", "plain", 200, "true"},
 		{"GET", "kv/app//a?raw", "", 200, "plain"},
 		{"GET", "kv//app/a?raw", "", 200, "plain"},
+		{"GET", "/kv/app/a?raw", "", 200, "plain"},
 		{"GET", "kv///app///a", "", 200, `"Key":"app/a"`},
 		{"GET", "kv//app//?keys&separator=/", "", 200, `["app/a"]`},
 		{"GET", "kv?recurse", "", 200, `"Key":"app/a"`},

@@ -150,9 +150,18 @@ func find(path string) (methods map[string]endpoint, arg string) {
 	return nil, ""
 }
 
+// pathOf returns the path of a request below Prefix. Repeated slashes before the endpoint do not count.
+func pathOf(r *http.Request) string {
+	path := strings.TrimLeft(strings.TrimPrefix(r.URL.Path, Prefix), "/")
+	if path == "kv" && method(r) == http.MethodGet { // as in /v1/kv?recurse, which must delete nothing
+		return "kv/"
+	}
+	return path
+}
+
 // Level returns the level below which the backend would certainly refuse a request.
 func (s *Server) Level(r *http.Request) access.Level {
-	path := strings.TrimPrefix(r.URL.Path, Prefix)
+	path := pathOf(r)
 	methods, arg := find(path)
 	switch {
 	case method(r) == http.MethodGet || methods[method(r)] == nil:
@@ -292,10 +301,7 @@ func (s *Server) encode(body any) ([]byte, error) {
 // endpoint, and applies ?filter and ?near. With an error, the answer can still have the allowed
 // methods, or the index of something that does not exist.
 func (s *Server) answer(r *http.Request) (answer, error) {
-	path := strings.TrimPrefix(r.URL.Path, Prefix)
-	if path == "kv" && method(r) == http.MethodGet { // as in /v1/kv?recurse, which must delete nothing
-		path = "kv/"
-	}
+	path := pathOf(r)
 	if err := refuse(method(r), path); err != nil {
 		return answer{}, err
 	}
