@@ -60,3 +60,13 @@ func TestExactNameAppears(t *testing.T) {
 		t.Error("the former server counts as deregistered")
 	}
 }
+
+// Consul's list of services omits such a name.
+func TestRoleThatCannotBeRegistered(t *testing.T) {
+	t.Parallel()
+	spec := desired.Spec{Name: "both", Published: "web,db"}
+	members := []api.Member{member("a", "10.0.0.1", "alive", "role=web,db", "port=80")}
+	if got := summary(desired.Evaluate(spec, members)); got != "a=10.0.0.1:80" {
+		t.Errorf("got %q", got)
+	}
+}
