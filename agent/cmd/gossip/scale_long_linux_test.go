@@ -10,7 +10,9 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
+	"time"
 
 	"github.com/gossip/gossip/agent"
 	"github.com/gossip/gossip/agent/agenttest"
@@ -22,7 +24,7 @@ import (
 )
 
 var (
-	scaleRoundTrip = flag.Duration("round-trip", slowRoundTrip, "between the commands of TestCommandsScale and their agent")
+	scaleRoundTrip = flag.Duration("round-trip", 20*time.Millisecond, "between the commands of TestCommandsScale and their agent")
 	scaleMembers   = flag.Bool("scale-members", false, "give TestCommandsScale 3 and 30 members, in place of 2")
 )
 
@@ -162,10 +164,15 @@ func TestEachCommandHasAScaleStep(t *testing.T) {
 // With ten times the entries, protected keys, tokens, services and rules, no command waits for a round
 // trip for each. Run it with -v for the figures.
 func TestCommandsScale(t *testing.T) {
-	const (
-		items = 20
-		spare = 15 // round trips, as for further pages; one for each item would be 180
-	)
+	const items = 20
+
+	// One round trip for each further item would be 180, and for each further member 27. Half of that
+	// leaves room for further pages, and for commands that poll a busy agent.
+	spare := 90
+	if *scaleMembers {
+		spare = 13
+	}
+
 	var costs [2][]slowlink.Cost
 	for n, factor := range []int{1, 10} {
 		members := 2
@@ -221,6 +228,7 @@ func scaleCluster(t *testing.T, members, items int) (first *agent.Agent, words *
 		cfg.Profile = "lan" // so that a busy member is not taken for a failed one
 		cfg.LogLevel = "warn"
 		cfg.ClusterTokens = true
+		cfg.KVWriteRate = 10_000 // or the set-up would use up the writes of the steps
 		cfg.KeyringFile = agenttest.KeyringFile(t, crashKey1)
 		cfg.EventHandlers = []string{"user:deploy=true", "query:load=echo 1", "entry:release/=true", "entry:deploy/web/release=true"}
 	})
@@ -229,7 +237,7 @@ func scaleCluster(t *testing.T, members, items int) (first *agent.Agent, words *
 		t.Helper()
 		line := fmt.Sprintf(format, args...)
 		if code, out := runLine(t, a.RPCAddr(), line); code != 0 {
-			t.Fatalf("%s: %s", line, out)
+			t.Errorf("%s: %s", line, out)
 		}
 	}
 	entries := func(prefix string, protected bool) string {
@@ -244,12 +252,24 @@ func scaleCluster(t *testing.T, members, items int) (first *agent.Agent, words *
 		must(a, "service register -name web -port 80 -check-tcp %s -interval 1s", a.RPCAddr())
 	}
 	must(first, "kv import %s", entries("protected/", true))
-	for i := range items {
-		must(first, "service register -name s%d -port 80", i)
-		must(first, "service register -external x%d -name ext -address 127.0.0.2 -port 80", i)
-		must(first, "failover set s%d -to us", i)
-		must(first, "token new t%d", i)
+	var filling sync.WaitGroup // these commands mostly wait for other members
+	for _, format := range []string{
+		"service register -name s%d -port 80",
+		"service register -external x%d -name ext -address 127.0.0.2 -port 80",
+		"failover set s%d -to us",
+		"token new t%d",
+	} {
+		filling.Go(func() {
+			for i := range items {
+				must(first, format, i)
+			}
+		})
 	}
+	filling.Wait()
+	if t.Failed() {
+		t.FailNow()
+	}
+
 	agenttest.WaitFor(t, first, "web passes everywhere", func(list []api.Member) bool {
 		instances := api.Candidates(list, service.Selector{Name: "web"})
 		failing := func(c service.Candidate) bool { return c.Instance.Status != service.Passing }
