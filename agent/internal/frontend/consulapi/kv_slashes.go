@@ -14,7 +14,8 @@ import (
 // Consul redirects a path with repeated slashes, so templates that join "app/" and "/workers" work
 // there. In this store, such slashes can be part of a key. So a read tries the key as it was typed,
 // and then without them. A write or deletion only ever gets the key as it was typed: otherwise an
-// unset variable in kv/$PREFIX/?recurse would delete all entries.
+// unset variable in kv/$PREFIX/?recurse would delete all entries. For the same reason, a path that ends
+// in an empty part is not cleaned: a script may delete each key that kv/app/$ENV/?keys lists.
 
 // cleanSlashes returns a key without leading and repeated slashes.
 func cleanSlashes(key string) string {
@@ -36,7 +37,8 @@ type spellings []spelling
 // spellings returns those of the query's key that the caller may read. Without any, it fails.
 func (q *query) spellings(isList bool) (spellings, error) {
 	keys := []string{q.arg}
-	if clean := cleanSlashes(q.arg); clean != q.arg && (clean != "" || isList) {
+	endsInEmptyPart := q.arg == "/" || strings.HasSuffix(q.arg, "//")
+	if clean := cleanSlashes(q.arg); clean != q.arg && !endsInEmptyPart {
 		keys = append(keys, clean)
 	}
 

@@ -41,12 +41,17 @@ func TestSlashesInKeys(t *testing.T) {
 		{"GET", "kv//app/a?raw", "", 200, "plain"},
 		{"GET", "/kv/app/a?raw", "", 200, "plain"},
 		{"GET", "kv///app///a", "", 200, `"Key":"app/a"`},
-		{"GET", "kv//app//?keys&separator=/", "", 200, `["app/a"]`},
+		{"GET", "kv//app/?keys&separator=/", "", 200, `["app/a"]`},
+		{"GET", "kv/app//a?recurse", "", 200, `"Key":"app/a"`},
 		{"GET", "kv?recurse", "", 200, `"Key":"app/a"`},
-		{"GET", "kv//?keys", "", 200, `["app/a"]`},
 		{"GET", "kv", "", 400, "Missing key name"},
 		{"GET", "kv//", "", 404, ""},
 		{"GET", "kv/app//b", "", 404, ""},
+
+		// An unset variable at the end must not list the whole folder.
+		{"GET", "kv/app//?keys", "", 404, ""},
+		{"GET", "kv/app//?recurse", "", 404, ""},
+		{"GET", "kv//?keys", "", 404, ""},
 
 		// A key that exists as it was typed wins.
 		{"PUT", "kv/app//a", "double", 200, "true"},
