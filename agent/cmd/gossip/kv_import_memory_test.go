@@ -3,6 +3,7 @@ package main
 import (
 	"bytes"
 	"fmt"
+	"path/filepath"
 	"runtime"
 	"strings"
 	"testing"
@@ -31,5 +32,14 @@ func TestImportOfTooManyKeysIsRefusedEarly(t *testing.T) {
 	}
 	if factor := (after.TotalAlloc - before.TotalAlloc) / uint64(file.Len()); factor > 10 {
 		t.Errorf("the command has allocated %d times the size of its input", factor)
+	}
+}
+
+func TestImportShowsAMistakeWithoutAnAgent(t *testing.T) {
+	t.Parallel()
+	nobody := "unix://" + filepath.Join(t.TempDir(), "none")
+	code, out := runInProcess(t, []byte(`[{"key": "a", "valeu": ""}]`), "kv", "import", "-check", "-rpc-addr", nobody)
+	if code != 1 || !strings.Contains(out, `unknown field "valeu"`) {
+		t.Errorf("got %d, %s", code, out)
 	}
 }
