@@ -123,7 +123,7 @@ func TestRegisteredServices(t *testing.T) {
 func TestCaseOfAServiceCountsOnlyIfAMemberHasTheExactName(t *testing.T) {
 	t.Parallel()
 	cluster := agenttest.Cluster(t, "n", 2, func(i int, cfg *agent.Config) {
-		cfg.Tags = []map[string]string{{"zone": "a", "svc:Web": "80"}, {"svc:web": "81"}}[i]
+		cfg.Tags = []map[string]string{{"zone": "a", "svc:Web": "80"}, {"svc:web": "81", "svc:DB": "83", "svc:db": "84"}}[i]
 	})
 	_, err := cluster[0].ServiceRegister(t.Context(), api.ServiceRegisterRequest{Definition: []byte(`{"name": "OrderApi", "port": 82}`)})
 	succeeds(t, err)
@@ -133,4 +133,5 @@ func TestCaseOfAServiceCountsOnlyIfAMemberHasTheExactName(t *testing.T) {
 	s.reads("gossip_service", `"name": "web"`, attributes{"total": "1", "instances.0.port": "81"})
 	s.reads("gossip_service", `"name": "Web"`, attributes{"total": "1", "instances.0.port": "80"})
 	s.reads("gossip_service", `"name": "web", "tags": {"zone": "a"}`, attributes{"total": "0"})
+	s.reads("gossip_service", `"name": "db"`, attributes{"total": "1", "instances.0.port": "84"})
 }
