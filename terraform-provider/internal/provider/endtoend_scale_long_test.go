@@ -28,7 +28,7 @@ var scaleBlocks = map[string]string{
 	"gossip_barrier":          `min_alive = 1`,
 	"gossip_cluster":          `invitation = { cluster = "prod", store_id = "any", imported = true }`,
 	"gossip_deploy":           "service = \"NAME\"\nrelease = \"v1\"",
-	"gossip_entry":            "key = \"NAME/k\"\nvalue = \"v\"",
+	"gossip_entry":            "key = \"NAME/k\"\nvalue = \"v\"\noverwrite = true",
 	"gossip_event":            `name = "deploy"`,
 	"gossip_external_service": "node = \"NAME\"\nname = \"NAME\"\naddress = \"db.invalid\"\nport = 1",
 	"gossip_invitation":       `cluster = "NAME"`,
@@ -84,7 +84,9 @@ func TestPlanGrowsLinearly(t *testing.T) {
 		applied := link.Measure(*scaleRoundTrip, func() {
 			workspaces[kind] = newScaleWorkspace(t, kind, "GOSSIP_RPC_ADDR="+link.Addr, "TF_VAR_peer="+agents[1].GossipAddr())
 		})
-		t.Logf("%-24s first block: %v", kind, applied)
+		if applied.Requests > 0 {
+			t.Logf("%-24s first block: %v", kind, applied)
+		}
 	}
 
 	small := map[string]cost{}
