@@ -209,7 +209,7 @@ func (rep *Replicator) awaitCopy(ctx context.Context, w *copyWaiter) error {
 
 // askForCopies asks a member for the missing entries, until there are none or a question fails.
 func (rep *Replicator) askForCopies(member string) {
-	ask := rep.askForClients(rep.life, member, rep.admission.ID().Name)
+	ask := rep.connect(rep.life, member).askIn(rep.admission.ID().Name)
 	pause := firstCopyPause
 	for {
 		missing, fetch := rep.copies.nextQuestion(member)

@@ -42,7 +42,7 @@ func (rep *Replicator) fetchBeforeDeleting(ctx context.Context, writes []api.KVW
 	id := rep.admission.ID().Name
 	members := rep.cfg.View.Roster().RandomPeers(copyMembers, (*view.Member).RunsGossip)
 	silent := peer.AskAll(ctx, members, peer.Survey{Timeout: missedWait}, func(ctx context.Context, _ int, m *view.Member) bool {
-		err := rep.kv.FetchMissed(keys, prefixes, rep.askForClients(ctx, m.Name, id), func(missed []*kv.Entry) bool {
+		err := rep.kv.FetchMissed(keys, prefixes, rep.connect(ctx, m.Name).askIn(id), func(missed []*kv.Entry) bool {
 			return rep.mergeUnder(idNamed(id), m.Name, missed...)
 		})
 		return err == nil || errors.Is(err, ErrOtherStore)

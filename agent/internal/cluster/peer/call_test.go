@@ -3,6 +3,7 @@ package peer_test
 import (
 	"errors"
 	"slices"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -44,4 +45,38 @@ func TestCall(t *testing.T) {
 			}
 		})
 	}
+}
+
+// A member drops requests above its rate, and a dropped request by TCP costs seconds. So calls wait
+// for their turn, also if one takes several requests. They leave room for the detection of crashes.
+func TestSeriesOfCalls(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		a, _, _, end := pair()
+		defer end()
+
+		var callers sync.WaitGroup
+		for _, kind := range []uint8{kindEcho, kindLong, kindHuge} {
+			callers.Go(func() {
+				for i := range 500 {
+					began := time.Now()
+					_, err := a.Call(t.Context(), "b", kind, nil, peer.Options{})
+					if took := time.Since(began); err != nil || took > 100*time.Millisecond {
+						t.Errorf("call %d of kind %d took %v: %v", i, kind, took, err)
+						return
+					}
+				}
+			})
+		}
+		for range 50 {
+			time.Sleep(100 * time.Millisecond) // virtual
+			began := time.Now()
+			_, err := a.Ask(t.Context(), "b", kindEcho, nil, peer.Options{Tries: 1})
+			if took := time.Since(began); err != nil || took > 0 {
+				t.Errorf("a request beside the calls took %v: %v", took, err)
+				break
+			}
+		}
+		callers.Wait()
+	})
 }

@@ -11,7 +11,8 @@
 //   - An answer goes to the known address of the member named in the request, never to an address
 //     from the packet.
 //   - An answer is never longer than the request, unless that has a token (see AskLarge).
-//   - The number of answers a second is limited, for each member and for all together.
+//   - The number of answers a second is limited, for each member and for all together. Call and
+//     AskLarge wait, so that they stay below the limit for a member.
 //   - The queue is bounded. Requests above the limit are dropped and counted.
 //
 // A random ID of 64 bits protects answers from forgery.

@@ -103,7 +103,8 @@ type Peer struct {
 	pending      map[uint64]chan<- answer // requests of this agent that wait for an answer, by ID
 	relayed      map[uint64]relayed       // requests that this agent has forwarded, by their new ID
 	totalLimit   *rate.Limiter            // limits the answers to all members together
-	memberLimits map[string]*rate.Limiter // limits the answers to each member
+	memberLimits limits                   // of the answers to each member
+	callLimits   limits                   // of the requests to each member
 	tokens       map[string]string        // received from members, see AskLarge
 	noUDP        map[string]time.Time     // until when a member is asked by TCP, see Call
 	secret       [32]byte                 // makes the tokens for other members
@@ -141,7 +142,8 @@ func New(cfg Config) *Peer {
 		pending:      map[uint64]chan<- answer{},
 		relayed:      map[uint64]relayed{},
 		totalLimit:   rate.NewLimiter(totalRate, totalBurst),
-		memberLimits: map[string]*rate.Limiter{},
+		memberLimits: limits{},
+		callLimits:   limits{},
 		tokens:       map[string]string{},
 		noUDP:        map[string]time.Time{},
 	}
@@ -219,15 +221,7 @@ func (p *Peer) admit(from string) bool {
 
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	memberLimit := p.memberLimits[from]
-	if memberLimit == nil {
-		if len(p.memberLimits) >= maxAskers {
-			clear(p.memberLimits)
-		}
-		memberLimit = rate.NewLimiter(memberRate, memberBurst)
-		p.memberLimits[from] = memberLimit
-	}
-	return memberLimit.Allow() && p.totalLimit.Allow()
+	return p.memberLimits.of(from, memberRate, memberBurst).Allow() && p.totalLimit.Allow()
 }
 
 // deliverAnswer passes an answer to the request that waits for it, here or on the agent that it relays for.
@@ -390,6 +384,7 @@ type Options struct {
 
 	token bool // the body begins with a token
 	grow  bool // Length is only the first guess
+	paced bool // the request waits for its turn
 }
 
 const defaultLength = 256
@@ -426,16 +421,6 @@ func (p *Peer) Ask(ctx context.Context, name string, kind uint8, body []byte, o 
 	mayGrow := o.grow || o.Length == 0
 	if o.Length == 0 {
 		o.Length = defaultLength
-	}
-
-	// Limit the number of requests in flight.
-	select {
-	case p.slots <- struct{}{}:
-		defer func() { <-p.slots }()
-	case <-ctx.Done():
-		return Reply{}, fmt.Errorf("%w: %w", ErrNoAnswer, ctx.Err())
-	case <-p.stop:
-		return Reply{}, ErrStopped
 	}
 
 	a, r, err := p.exchange(ctx, m, name, kind, body, o)
@@ -485,6 +470,22 @@ func (p *Peer) askSelf(kind uint8, body []byte) (Reply, error) {
 func (p *Peer) exchange(
 	ctx context.Context, m Member, name string, kind uint8, body []byte, o Options,
 ) (wire.Answer, Reply, error) {
+	if o.paced {
+		if err := p.awaitTurn(ctx, name); err != nil {
+			return wire.Answer{}, Reply{}, err
+		}
+	}
+
+	// Limit the number of requests in flight.
+	select {
+	case p.slots <- struct{}{}:
+		defer func() { <-p.slots }()
+	case <-ctx.Done():
+		return wire.Answer{}, Reply{}, fmt.Errorf("%w: %w", ErrNoAnswer, ctx.Err())
+	case <-p.stop:
+		return wire.Answer{}, Reply{}, ErrStopped
+	}
+
 	req := wire.Request{ID: newID(), Kind: kind, From: p.cfg.Self, Body: body}
 	if o.AnswerByStream {
 		req.Flags |= wire.FlagByStream

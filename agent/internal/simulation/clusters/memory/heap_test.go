@@ -25,19 +25,19 @@ var (
 // a field only if its code enforces a limit. It takes thousands of rounds to reach most limits.
 var buffers = map[string]int{
 	// Former members.
-	"contact.Plan.rows":             1024,
-	"entries.questionLimits.limits": 1024,
-	"gossip.returnFilter.departed":  16384,
-	"history.History.members":       4096,
-	"peer.Peer.memberLimits":        4096,
-	"peer.Peer.noUDP":               4096,
-	"peer.Peer.tokens":              4096,
-	"state.State.absent":            1024,
-	"state.State.absentAt":          1024,
-	"state.State.removed":           1024,
-	"state.State.tombstones":        1024,
-	"transport.PacketFilter.addrs":  4096 + 2, // and the live members
-	"transport.Sources.last":        4096,
+	"contact.Plan.rows":            1024,
+	"gossip.returnFilter.departed": 16384,
+	"history.History.members":      4096,
+	"peer.Peer.callLimits":         4096,
+	"peer.Peer.memberLimits":       4096,
+	"peer.Peer.noUDP":              4096,
+	"peer.Peer.tokens":             4096,
+	"state.State.absent":           1024,
+	"state.State.absentAt":         1024,
+	"state.State.removed":          1024,
+	"state.State.tombstones":       1024,
+	"transport.PacketFilter.addrs": 4096 + 2, // and the live members
+	"transport.Sources.last":       4096,
 
 	// Events, queries and other messages.
 	"cluster.metricNames.names": 1024,
