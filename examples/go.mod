@@ -10,7 +10,7 @@ require (
 	github.com/hashicorp/go-plugin v1.7.0
 	github.com/hashicorp/hcl/v2 v2.25.0
 	github.com/hashicorp/terraform-plugin-go v0.31.0
-	github.com/gossip/gossip/agent v0.0.0-20270105222912-620cf17b0cfa
+	github.com/gossip/gossip/agent v0.0.0-20270106085319-cf98d554e575
 	golang.org/x/exp v0.0.0-20261014143641-f0251eb4aa3e
 	golang.org/x/sys v0.51.0
 	golang.org/x/tools v0.53.0

@@ -7,8 +7,8 @@ require (
 	github.com/hashicorp/hcl/v2 v2.25.0
 	github.com/prometheus/client_golang v1.25.0
 	github.com/rogpeppe/go-internal v1.16.0
-	github.com/gossip/gossip/agent v0.0.0-20270105222912-620cf17b0cfa
-	github.com/gossip/gossip/dnsserver v0.0.0-20270105212014-3b588e5dda38
+	github.com/gossip/gossip/agent v0.0.0-20270106085319-cf98d554e575
+	github.com/gossip/gossip/dnsserver v0.0.0-20270106085318-2300e206c8fb
 	github.com/zclconf/go-cty v1.19.0
 	go.yaml.in/yaml/v3 v3.0.6
 	golang.org/x/sys v0.51.0
