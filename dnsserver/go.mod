@@ -1,12 +1,10 @@
 module github.com/gossip/gossip/dnsserver
 
-go 1.26.0
+go 1.27.0
 
 require (
 	github.com/dchest/siphash v1.2.3
-	github.com/miekg/dns v1.1.74
+	github.com/miekg/dns v1.1.76
 	golang.org/x/net v0.65.0
 	golang.org/x/sys v0.51.0
 )
-
-require golang.org/x/sync v0.24.0 // indirect

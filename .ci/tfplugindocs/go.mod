@@ -1,7 +1,7 @@
 // The generator of the provider's pages, pinned here so that it stays out of every product's module graph.
 module github.com/gossip/gossip/tfplugindocs
 
-go 1.26.0
+go 1.27.0
 
 tool github.com/hashicorp/terraform-plugin-docs/cmd/tfplugindocs
 

@@ -2,7 +2,7 @@
 // of go.work, so that its several hundred modules weigh on nothing else.
 module github.com/gossip/gossip/ci/tofu
 
-go 1.26.6
+go 1.27.0
 
 tool github.com/opentofu/opentofu/cmd/tofu
 

@@ -17,7 +17,7 @@ jobs:
     timeout-minutes: 240
     # The scripts install Debian's packages. Tests create namespaces, and wait for orphans to vanish.
     container:
-      image: golang:1.26-bookworm
+      image: golang:1.27-bookworm
       options: --privileged --init
     steps:
       - uses: actions/checkout@v7

@@ -16,8 +16,7 @@ jobs:
       matrix:
         command:
           - make test-hosts
-          # The race detector of Go 1.26 can crash on timers in virtual time.
-          - GOTOOLCHAIN=go1.27.3 make test-faults
+          - make test-faults
           - make test-outside
     uses: ./.github/workflows/linux.yml
     with:

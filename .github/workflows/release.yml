@@ -34,8 +34,7 @@ jobs:
       fail-fast: false
       matrix:
         command:
-          # The race detector of Go 1.26 can crash on timers in virtual time.
-          - GOTOOLCHAIN=go1.27.3 make test-release-faults
+          - make test-release-faults
           - make test-release-outside
     uses: ./.github/workflows/linux.yml
     with:
@@ -45,7 +44,7 @@ jobs:
     needs: check
     runs-on: ubuntu-24.04
     timeout-minutes: 60
-    container: golang:1.26-bookworm
+    container: golang:1.27-bookworm
     outputs:
       artifact: ${{ steps.upload.outputs.artifact-id }}
     steps:

@@ -178,7 +178,7 @@ func buildCoreDNS(ctx context.Context) (string, error) {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return "", err
 	}
-	for name, text := range map[string]string{"main.go": coreDNSMain, "go.mod": "module coredns\n\ngo 1.26.0\n"} {
+	for name, text := range map[string]string{"main.go": coreDNSMain, "go.mod": "module coredns\n\ngo 1.27.0\n"} {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644); err != nil {
 			return "", err
 		}

@@ -72,7 +72,7 @@ func ParseWithin(text []byte, room Room) ([]api.Entry, error) {
 	return nil, &Error{Line: lineAt(text, p.at), Key: p.key, Err: err}
 }
 
-// endsEarly reports whether a text is only the start of a JSON value. Between two tokens, Go 1.27 reports
+// endsEarly reports whether a text is only the start of a JSON value. Between two tokens, encoding/json reports
 // that as a syntax error.
 func endsEarly(text []byte) bool {
 	return errors.Is(json.NewDecoder(bytes.NewReader(text)).Decode(new(json.RawMessage)), io.ErrUnexpectedEOF)

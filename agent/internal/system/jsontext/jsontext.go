@@ -45,7 +45,7 @@ func Unmarshal(text []byte, v any) error {
 		got, _, _ := strings.Cut(typeErr.Value, " ") // "number 1.5"
 		cause := fmt.Sprintf("expected %s, got %s", expected(typeErr.Type), found[got])
 
-		// Name the field if v is a struct. Go 1.27 also puts the keys of maps and the indexes of lists
+		// Name the field if v is a struct. The library also puts the keys of maps and the indexes of lists
 		// into the path. Drop the indexes, because the line number already shows the place.
 		path := slices.DeleteFunc(strings.Split(typeErr.Field, "."), func(part string) bool {
 			return strings.Trim(part, "0123456789") == ""
@@ -109,7 +109,7 @@ func explain(text []byte, err *json.SyntaxError) *Error {
 
 	// Find the wrong character.
 	at := max(min(int(err.Offset), len(text))-1, 0)
-	for at > 0 && !utf8.RuneStart(text[at]) { // Go 1.27 counts all bytes of the character
+	for at > 0 && !utf8.RuneStart(text[at]) { // the offset counts all bytes of the character
 		at--
 	}
 	before := bytes.TrimRight(text[:at], space)

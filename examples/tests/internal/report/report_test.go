@@ -38,7 +38,7 @@ func TestRunsOfGo(t *testing.T) {
 	t.Chdir(t.TempDir())
 	t.Setenv("GOWORK", "off")
 	for name, text := range map[string]string{
-		"go.mod":         "module sample\ngo 1.26\n",
+		"go.mod":         "module sample\ngo 1.27\n",
 		"sample_test.go": sample,
 		"broken_test.go": "//go:build broken\n\npackage sample\nvar _ = missing\n",
 	} {
