@@ -45,8 +45,7 @@ func (a *Agent) lockFiles() error {
 		}
 
 		lock, err := filelock.Acquire(file.path, a.owner())
-		var held *filelock.HeldError
-		if errors.As(err, &held) {
+		if _, ok := errors.AsType[*filelock.HeldError](err); ok {
 			return fmt.Errorf("%s: %w; stop that agent, or set another file for this one", file.setting, err)
 		}
 		if errors.Is(err, fs.ErrNotExist) {

@@ -15,8 +15,7 @@ func verifyTSIG(req *request, qc *queryContext) *tsig.Error {
 		return nil
 	}
 	plain, exchange, err := qc.keys.tsig.VerifyRequest(req.packet, qc.now)
-	var tsigErr *tsig.Error
-	if errors.As(err, &tsigErr) {
+	if tsigErr, ok := errors.AsType[*tsig.Error](err); ok {
 		return tsigErr
 	}
 	req.broken = err != nil

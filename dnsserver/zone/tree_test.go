@@ -36,10 +36,7 @@ func TestTreeEqualsMap(t *testing.T) {
 		tr, changed = e.done()
 		checkTree(t, tr, want)
 		checkTree(t, before, snapshot)
-		got := map[string][2]int{}
-		for k, pair := range diff(before, tr) {
-			got[k] = pair
-		}
+		got := maps.Collect(diff(before, tr))
 		if diffs := mapDiff(snapshot, want); !maps.Equal(got, diffs) || changed != (len(diffs) > 0) {
 			t.Fatalf("diff: got %v (changed %t), want %v", got, changed, diffs)
 		}

@@ -122,9 +122,8 @@ func (f *fixture) apply(t *testing.T, log, file string, stage apply.Stage) {
 	if string(data) != file {
 		t.Errorf("file holds %q, want %q", data, file)
 	}
-	var failure *apply.Error
 	got := apply.Stage("")
-	if errors.As(err, &failure) {
+	if failure, ok := errors.AsType[*apply.Error](err); ok {
 		got = failure.Stage
 	}
 	if got != stage || (err != nil) != (stage != "") {

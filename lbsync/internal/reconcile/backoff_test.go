@@ -78,8 +78,7 @@ type thrifty struct{ *fakeTarget }
 func (t thrifty) Apply(ctx context.Context, pools adapter.Pools, permission apply.Permission) (apply.Result, error) {
 	content := fmt.Sprint(len(pools.Services["web"].Servers))
 	done, err := permission(ctx, apply.Need{Reason: apply.Files, Text: "its files change", Content: content})
-	var wait *reload.WaitError
-	if errors.As(err, &wait) {
+	if wait, ok := errors.AsType[*reload.WaitError](err); ok {
 		return apply.Result{Waits: wait.Why, Again: wait.Again}, nil
 	}
 	res, err := t.fakeTarget.Apply(ctx, pools, permission)

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"hash/fnv"
+	"maps"
 	"math/rand/v2"
 	"net"
 	"os"
@@ -29,9 +30,7 @@ const maxInclude = 1 << 20
 func Funcs(dir string) template.FuncMap {
 	all := template.FuncMap{"file": func(name string) (string, error) { return include(dir, name) }}
 	for _, group := range []template.FuncMap{servers, words, numbers, quoting} {
-		for name, f := range group {
-			all[name] = f
-		}
+		maps.Copy(all, group)
 	}
 	return all
 }

@@ -155,8 +155,7 @@ func (a *Adapter) Check(ctx context.Context, paths []string, cause adapter.Cause
 		return a.Adapter.Check(ctx, paths, cause)
 	}
 	err = a.Run(ctx, 0, []string{"nutcracker", "-t", "-c", config.CandidateArg}, paths[0], cause)
-	var exit *exec.ExitError
-	if errors.As(err, &exit) {
+	if _, ok := errors.AsType[*exec.ExitError](err); ok {
 		return fmt.Errorf("%w; nutcracker gives no reason: check hash, hash_tag, listen and settings of each pool", err)
 	}
 	return err

@@ -304,8 +304,7 @@ func (g *Gossip) joinError(err error) error {
 
 	failures := mlprivate.JoinFailures(err)
 	for i, f := range failures {
-		var explained *JoinError
-		if !errors.As(f, &explained) {
+		if _, ok := errors.AsType[*JoinError](f); !ok {
 			failures[i] = explain(f, g.cfg.Keyring != nil, g.cfg.Invited, g.cfg.Cluster)
 		}
 	}

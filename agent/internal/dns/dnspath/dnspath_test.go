@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net/netip"
 	"slices"
 	"strings"
@@ -64,9 +65,7 @@ func TestCheck(t *testing.T) {
 	with := func(more world) world {
 		w := world{}
 		for _, part := range []world{healthy, more} {
-			for k, v := range part {
-				w[k] = v
-			}
+			maps.Copy(w, part)
 		}
 		return w
 	}

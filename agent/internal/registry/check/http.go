@@ -182,8 +182,7 @@ func (c clientFirst) Close() error {
 
 // withoutURL removes the URL from an error: it may contain a password.
 func withoutURL(err error) error {
-	var e *url.Error
-	if errors.As(err, &e) {
+	if e, ok := errors.AsType[*url.Error](err); ok {
 		return e.Err
 	}
 	return err

@@ -90,8 +90,7 @@ func (s Service) Validate() error {
 	for i, c := range s.Checks {
 		at := fmt.Sprintf("checks[%d]", i)
 		err := c.Validate()
-		var mistake *FieldError
-		if errors.As(err, &mistake) {
+		if mistake, ok := errors.AsType[*FieldError](err); ok {
 			return fault(join(at, mistake.Path), mistake.Err)
 		}
 		if c.ServiceID != s.ID {

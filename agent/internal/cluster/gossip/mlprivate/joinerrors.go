@@ -59,8 +59,7 @@ func InnermostText(err error) string {
 
 // JoinFailures splits an error of Join into one error for each address.
 func JoinFailures(err error) []error {
-	var many *multierror.Error
-	if errors.As(err, &many) {
+	if many, ok := errors.AsType[*multierror.Error](err); ok {
 		return slices.Clone(many.Errors)
 	}
 	return []error{err}

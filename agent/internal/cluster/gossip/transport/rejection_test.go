@@ -44,8 +44,7 @@ func FuzzReadRefusal(f *testing.F) {
 	f.Fuzz(func(t *testing.T, data []byte) {
 		c := WithRejection(pipeEnd{bytes.NewReader(data)})
 		got, err := io.ReadAll(c)
-		var r rejection
-		if errors.As(err, &r) {
+		if r, ok := errors.AsType[rejection](err); ok {
 			if len(got) > 0 || !strings.HasPrefix(string(r), mismatch) {
 				t.Errorf("refused with %q after %q", r, got)
 			}
