@@ -206,18 +206,19 @@ func TestMixedConflict(t *testing.T) {
 }
 
 // TestMixedReusedAddress moves a Serf agent to another cluster while a gossip agent is down. The
-// gossip agent still has its name and address.
+// gossip agent still has its name and address. The member that stays runs gossip, too: Serf would go on
+// sending packets to that address, and checks nothing.
 func TestMixedReusedAddress(t *testing.T) {
 	t.Parallel()
 	m := newMix(t)
 	m.flags = append(m.flags, "-encrypt=MDEyMzQ1Njc4OWFiY2RlZg==")
 	snapshot := "-snapshot=" + m.stage.Path("snapshot")
-	stays := m.start("serf-stays")
+	stays := m.start("gossip-stays")
 	moves, down := m.start("serf-moves", "-join="+stays.Gossip), m.start("gossip-down", snapshot, "-join="+stays.Gossip)
 	m.agree([]*harness.Agent{stays, moves, down}, "alive", stays.Name, moves.Name, down.Name)
 	m.eventually(func() error {
 		b, err := os.ReadFile(m.stage.Path("snapshot"))
-		if err == nil && strings.Count(string(b), "alive: serf-") != 2 {
+		if err == nil && strings.Count(string(b), "alive: ") != 3 {
 			err = fmt.Errorf("the snapshot lacks members: %q", b)
 		}
 		return err
