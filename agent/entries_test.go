@@ -14,7 +14,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/entries/kv"
 	"github.com/gossip/gossip/agent/internal/simulation/clustertest"
 	"github.com/gossip/gossip/agent/internal/simulation/inmemory"
-	"github.com/gossip/gossip/agent/invitation"
+	"github.com/gossip/gossip/agent/x/invitation"
 )
 
 func TestReplacementInPair(t *testing.T) {

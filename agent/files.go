@@ -12,12 +12,12 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/gossip/gossip/agent/filelock"
 	"github.com/gossip/gossip/agent/internal/config"
 	"github.com/gossip/gossip/agent/internal/logs"
 	"github.com/gossip/gossip/agent/internal/nodedir"
-	"github.com/gossip/gossip/agent/logqueue"
-	"github.com/gossip/gossip/agent/safefile"
+	"github.com/gossip/gossip/agent/x/filelock"
+	"github.com/gossip/gossip/agent/x/logqueue"
+	"github.com/gossip/gossip/agent/x/safefile"
 )
 
 // configuredFile is a path together with the setting that names it. The path is "" if it is not set.

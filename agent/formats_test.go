@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/gossip/gossip/agent/format"
+	"github.com/gossip/gossip/agent/x/format"
 )
 
 func TestNewerServicesFileStopsTheStart(t *testing.T) {

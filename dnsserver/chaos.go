@@ -3,8 +3,8 @@ package dnsserver
 import (
 	"github.com/miekg/dns"
 
+	"github.com/gossip/gossip/dnsserver/internal/record"
 	"github.com/gossip/gossip/dnsserver/internal/rrl"
-	"github.com/gossip/gossip/dnsserver/record"
 )
 
 // chaos answers queries of class CH for the server's version and identifier (RFC 4892). Without a

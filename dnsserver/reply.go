@@ -8,8 +8,8 @@ import (
 	"github.com/miekg/dns"
 
 	"github.com/gossip/gossip/dnsserver/internal/fastpath"
+	"github.com/gossip/gossip/dnsserver/internal/record"
 	"github.com/gossip/gossip/dnsserver/internal/rrl"
-	"github.com/gossip/gossip/dnsserver/record"
 	"github.com/gossip/gossip/dnsserver/zone"
 )
 

@@ -8,8 +8,8 @@ import (
 
 	"github.com/gossip/gossip/dnsserver/internal/cookie"
 	"github.com/gossip/gossip/dnsserver/internal/forward"
+	"github.com/gossip/gossip/dnsserver/internal/record"
 	"github.com/gossip/gossip/dnsserver/internal/rrl"
-	"github.com/gossip/gossip/dnsserver/record"
 	"github.com/gossip/gossip/dnsserver/tsig"
 	"github.com/gossip/gossip/dnsserver/zone"
 )

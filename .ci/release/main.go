@@ -76,7 +76,7 @@ var semver = regexp.MustCompile(`^\d+\.\d+\.\d+(-[0-9A-Za-z.-]+)?$`)
 func newRelease(version, out string) (*release, error) {
 	r := &release{version: strings.TrimPrefix(version, "v"), out: out}
 	if !semver.MatchString(r.version) {
-		return nil, fmt.Errorf("the version is %q; want one such as 1.2.3 in agent/buildinfo/VERSION, or in VERSION=", version)
+		return nil, fmt.Errorf("the version is %q; want one such as 1.2.3 in agent/x/buildinfo/VERSION, or in VERSION=", version)
 	}
 	if err := checkEmpty(out); err != nil {
 		return nil, err

@@ -3,7 +3,7 @@ package api
 import (
 	"time"
 
-	"github.com/gossip/gossip/agent/gate"
+	"github.com/gossip/gossip/agent/x/gate"
 )
 
 // CommandGate asks members for the checks of a service and of their node. It is for clients that

@@ -20,8 +20,8 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
-	"github.com/gossip/gossip/agent/api/frame"
-	"github.com/gossip/gossip/agent/textfile"
+	"github.com/gossip/gossip/agent/internal/frame"
+	"github.com/gossip/gossip/agent/x/textfile"
 )
 
 // DefaultTimeout is the default time limit for dialling, writing and calls.

@@ -6,7 +6,7 @@ import (
 	"io"
 
 	"github.com/gossip/gossip/agent/api"
-	"github.com/gossip/gossip/agent/api/frame"
+	"github.com/gossip/gossip/agent/internal/frame"
 )
 
 // read receives answers and records until the connection is closed. Then it ends all pending

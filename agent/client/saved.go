@@ -12,7 +12,7 @@ import (
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/system/jsontext"
 	"github.com/gossip/gossip/agent/service"
-	"github.com/gossip/gossip/agent/textfile"
+	"github.com/gossip/gossip/agent/x/textfile"
 )
 
 // ListedMember is a member as 'gossip members -format json' and Serf print it.

@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"github.com/gossip/gossip/agent/api"
-	"github.com/gossip/gossip/agent/api/frame"
+	"github.com/gossip/gossip/agent/internal/frame"
 )
 
 // Sites lists the other sites.

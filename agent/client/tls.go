@@ -9,7 +9,7 @@ import (
 	"net"
 	"strings"
 
-	"github.com/gossip/gossip/agent/textfile"
+	"github.com/gossip/gossip/agent/x/textfile"
 )
 
 // TLSFiles are the paths of PEM files. Dial reads them for each connection, so they can be renewed.

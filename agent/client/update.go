@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
-	"github.com/gossip/gossip/agent/api/frame"
+	"github.com/gossip/gossip/agent/internal/frame"
 )
 
 // ServiceUpdate drains a service of the agent, waits until it gets no traffic, and calls change. Then

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
-	"github.com/gossip/gossip/agent/api/frame"
+	"github.com/gossip/gossip/agent/internal/frame"
 )
 
 // fakeAgent is an agent for a Watcher. With stock, it rejects the extensions of gossip.

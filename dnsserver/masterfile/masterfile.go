@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/gossip/gossip/dnsserver/record"
+	"github.com/gossip/gossip/dnsserver/internal/record"
 	"github.com/gossip/gossip/dnsserver/zone"
 )
 

@@ -6,7 +6,7 @@ import (
 
 	"github.com/miekg/dns"
 
-	"github.com/gossip/gossip/dnsserver/record"
+	"github.com/gossip/gossip/dnsserver/internal/record"
 	"github.com/gossip/gossip/dnsserver/zone"
 )
 

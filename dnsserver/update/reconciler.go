@@ -9,7 +9,7 @@ import (
 
 	"github.com/miekg/dns"
 
-	"github.com/gossip/gossip/dnsserver/record"
+	"github.com/gossip/gossip/dnsserver/internal/record"
 )
 
 // markerLabel is the prefix of a marker's name. A marker is a TXT record at the primary that says

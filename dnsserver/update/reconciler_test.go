@@ -10,7 +10,7 @@ import (
 
 	"github.com/miekg/dns"
 
-	"github.com/gossip/gossip/dnsserver/record"
+	"github.com/gossip/gossip/dnsserver/internal/record"
 )
 
 const marker = "owner=x"

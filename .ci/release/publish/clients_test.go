@@ -73,7 +73,7 @@ func TestApt(t *testing.T) { testClient(t, apt) }
 func TestInstallWithStrictUmask(t *testing.T) {
 	t.Parallel()
 	need(t, "apt-get", "dpkg-deb", "curl")
-	number, err := os.ReadFile(filepath.Join(root, "agent/buildinfo/VERSION"))
+	number, err := os.ReadFile(filepath.Join(root, "agent/x/buildinfo/VERSION"))
 	check(t, err)
 	version := strings.TrimSuffix(strings.TrimSpace(string(number)), "-dev")
 

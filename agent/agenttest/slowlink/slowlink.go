@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
-	"github.com/gossip/gossip/agent/api/frame"
+	"github.com/gossip/gossip/agent/internal/frame"
 )
 
 // Cost is what the clients of a Link have needed.

@@ -14,7 +14,7 @@ import (
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/cli"
 	"github.com/gossip/gossip/agent/internal/entries/backup"
-	"github.com/gossip/gossip/agent/invitation"
+	"github.com/gossip/gossip/agent/x/invitation"
 )
 
 // hookedOutput calls f once, when the command has printed a text.

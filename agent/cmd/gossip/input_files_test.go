@@ -13,7 +13,7 @@ import (
 	"github.com/gossip/gossip/agent/agenttest/certificate"
 	"github.com/gossip/gossip/agent/internal/cli"
 	"github.com/gossip/gossip/agent/internal/simulation/harness"
-	"github.com/gossip/gossip/agent/textfile"
+	"github.com/gossip/gossip/agent/x/textfile"
 )
 
 // saved has the ways in which editors and shells save a text.

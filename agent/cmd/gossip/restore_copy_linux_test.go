@@ -13,7 +13,7 @@ import (
 	"github.com/gossip/gossip/agent/agenttest"
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/entries/backup"
-	"github.com/gossip/gossip/agent/invitation"
+	"github.com/gossip/gossip/agent/x/invitation"
 )
 
 // startWaiting starts an invited agent that reaches no other one.

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/gossip/gossip/agent/textfile"
+	"github.com/gossip/gossip/agent/x/textfile"
 )
 
 // ExpiryNotice is how long before its end a token or certificate is reported.

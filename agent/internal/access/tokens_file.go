@@ -14,9 +14,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/gossip/gossip/agent/format"
-	"github.com/gossip/gossip/agent/safefile"
-	"github.com/gossip/gossip/agent/textfile"
+	"github.com/gossip/gossip/agent/x/format"
+	"github.com/gossip/gossip/agent/x/safefile"
+	"github.com/gossip/gossip/agent/x/textfile"
 )
 
 // Token is a line of the tokens file: its name, its level, and the hash of its secret. A token has

@@ -6,7 +6,7 @@ import (
 	"os"
 	"time"
 
-	"github.com/gossip/gossip/agent/filelock"
+	"github.com/gossip/gossip/agent/x/filelock"
 )
 
 const (

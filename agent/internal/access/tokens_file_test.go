@@ -13,7 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/gossip/gossip/agent/format"
+	"github.com/gossip/gossip/agent/x/format"
 )
 
 // tokensFile creates a file with tokens. It returns the path, and the secrets by name.

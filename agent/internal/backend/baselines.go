@@ -3,7 +3,7 @@ package backend
 import (
 	"sync"
 
-	"github.com/gossip/gossip/agent/gate"
+	"github.com/gossip/gossip/agent/x/gate"
 )
 
 // maxBaselines limits the services for which an agent keeps a baseline.

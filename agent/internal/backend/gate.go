@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
-	"github.com/gossip/gossip/agent/gate"
 	"github.com/gossip/gossip/agent/internal/access"
 	"github.com/gossip/gossip/agent/internal/cluster/peer"
 	"github.com/gossip/gossip/agent/internal/update"
+	"github.com/gossip/gossip/agent/x/gate"
 )
 
 var gateSteps = []api.GateStep{

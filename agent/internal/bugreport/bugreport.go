@@ -12,10 +12,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/gossip/gossip/agent/buildinfo"
 	"github.com/gossip/gossip/agent/client"
 	"github.com/gossip/gossip/agent/internal/config"
 	"github.com/gossip/gossip/agent/internal/system/osservice"
+	"github.com/gossip/gossip/agent/x/buildinfo"
 )
 
 // Sources are the places from which a report is read.

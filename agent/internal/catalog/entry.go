@@ -10,11 +10,11 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/gossip/gossip/agent/format"
 	"github.com/gossip/gossip/agent/internal/entries/kv"
 	"github.com/gossip/gossip/agent/internal/registry/check"
 	"github.com/gossip/gossip/agent/internal/registry/definition"
 	"github.com/gossip/gossip/agent/service"
+	"github.com/gossip/gossip/agent/x/format"
 )
 
 // Prefix begins the keys of all instances.

@@ -12,9 +12,9 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/gossip/gossip/agent/flags"
 	"github.com/gossip/gossip/agent/internal/cli/output"
 	"github.com/gossip/gossip/agent/internal/system/osservice"
+	"github.com/gossip/gossip/agent/x/flags"
 )
 
 // Env is the environment of one invocation, which tests can replace.

@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"github.com/gossip/gossip/agent/client"
-	"github.com/gossip/gossip/agent/flags"
 	"github.com/gossip/gossip/agent/internal/cli/lookup"
+	"github.com/gossip/gossip/agent/x/flags"
 )
 
 // CompletionCommand returns the command 'gossip completion'.

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/gossip/gossip/agent/flags"
+	"github.com/gossip/gossip/agent/x/flags"
 )
 
 // detachedValues describes the arguments that look like the value of the flag before them, as in

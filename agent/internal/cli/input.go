@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/gossip/gossip/agent/internal/entries/kv"
-	"github.com/gossip/gossip/agent/textfile"
+	"github.com/gossip/gossip/agent/x/textfile"
 )
 
 // ArgumentAt returns args[i], or "" if there are too few arguments.

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/gossip/gossip/agent/flags"
+	"github.com/gossip/gossip/agent/x/flags"
 )
 
 func TestPayloadThatBeginsWithADash(t *testing.T) {

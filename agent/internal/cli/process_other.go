@@ -7,7 +7,7 @@ import (
 	"os"
 	"runtime"
 
-	"github.com/gossip/gossip/agent/subprocess"
+	"github.com/gossip/gossip/agent/x/subprocess"
 )
 
 // Main runs the command line as the whole process and returns the exit code.

@@ -15,7 +15,7 @@ import (
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/client"
 	"github.com/gossip/gossip/agent/internal/cli/output"
-	"github.com/gossip/gossip/agent/textfile"
+	"github.com/gossip/gossip/agent/x/textfile"
 )
 
 // This file connects a command to its agent, and adds the remedy to "Error connecting",

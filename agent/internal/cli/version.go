@@ -7,8 +7,8 @@ import (
 	"runtime"
 
 	"github.com/gossip/gossip/agent/api"
-	"github.com/gossip/gossip/agent/buildinfo"
 	"github.com/gossip/gossip/agent/internal/config"
+	"github.com/gossip/gossip/agent/x/buildinfo"
 )
 
 // Build describes this program. Its version is never "".

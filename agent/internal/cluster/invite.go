@@ -8,7 +8,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/config"
 	"github.com/gossip/gossip/agent/internal/view"
 	"github.com/gossip/gossip/agent/internal/view/ready"
-	"github.com/gossip/gossip/agent/invitation"
+	"github.com/gossip/gossip/agent/x/invitation"
 )
 
 // This file creates invitations. agent/internal/setup/join.go refuses one whose key has been

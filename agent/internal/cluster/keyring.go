@@ -9,7 +9,7 @@ import (
 
 	"github.com/gossip/gossip/agent/internal/cluster/gossip"
 	"github.com/gossip/gossip/agent/internal/keyfile"
-	"github.com/gossip/gossip/agent/invitation"
+	"github.com/gossip/gossip/agent/x/invitation"
 )
 
 // invitedKey is the key of an invitation, if the agent has a keyring file.

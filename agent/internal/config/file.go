@@ -13,7 +13,7 @@ import (
 	"strings"
 
 	"github.com/gossip/gossip/agent/internal/system/jsontext"
-	"github.com/gossip/gossip/agent/textfile"
+	"github.com/gossip/gossip/agent/x/textfile"
 )
 
 // maxValues limits the values in one file. Each needs far more memory than its text.

@@ -10,7 +10,7 @@ import (
 	"github.com/hashicorp/hcl/hcl/strconv"
 	"github.com/hashicorp/hcl/hcl/token"
 
-	"github.com/gossip/gossip/agent/textfile"
+	"github.com/gossip/gossip/agent/x/textfile"
 )
 
 // parseHCL reads an HCL 1 file, and returns the same entries as for JSON. "key { ... }" means "key

@@ -7,8 +7,8 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/gossip/gossip/agent/invitation"
-	"github.com/gossip/gossip/agent/textfile"
+	"github.com/gossip/gossip/agent/x/invitation"
+	"github.com/gossip/gossip/agent/x/textfile"
 )
 
 // InvitationVariable is the environment variable with the text of an invitation.

@@ -10,7 +10,7 @@ import (
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/entries/export"
 	"github.com/gossip/gossip/agent/internal/entries/kv"
-	"github.com/gossip/gossip/agent/safefile"
+	"github.com/gossip/gossip/agent/x/safefile"
 )
 
 // asideReason is why entries leave the store although no client has deleted them here.

@@ -13,7 +13,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/entries/kvhandler"
 	"github.com/gossip/gossip/agent/internal/system/life"
 	"github.com/gossip/gossip/agent/internal/system/phrase"
-	"github.com/gossip/gossip/agent/safefile"
+	"github.com/gossip/gossip/agent/x/safefile"
 )
 
 const (

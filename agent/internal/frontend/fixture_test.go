@@ -18,9 +18,9 @@ import (
 	"github.com/gossip/gossip/agent/agenttest"
 	"github.com/gossip/gossip/agent/agenttest/loopback"
 	"github.com/gossip/gossip/agent/api"
-	"github.com/gossip/gossip/agent/api/frame"
 	"github.com/gossip/gossip/agent/client"
 	tokens "github.com/gossip/gossip/agent/internal/access"
+	"github.com/gossip/gossip/agent/internal/frame"
 )
 
 var bothNames = []string{"mine", "other"}

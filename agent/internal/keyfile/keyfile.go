@@ -17,8 +17,8 @@ import (
 	"github.com/gossip/gossip/agent/internal/nodedir"
 	"github.com/gossip/gossip/agent/internal/system/atomicfile"
 	"github.com/gossip/gossip/agent/internal/system/jsontext"
-	"github.com/gossip/gossip/agent/safefile"
-	"github.com/gossip/gossip/agent/textfile"
+	"github.com/gossip/gossip/agent/x/safefile"
+	"github.com/gossip/gossip/agent/x/textfile"
 )
 
 // ErrDamaged means that a crash left a keyring file without a key. Starting without encryption would

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/gossip/gossip/agent/filelock"
+	"github.com/gossip/gossip/agent/x/filelock"
 )
 
 const (

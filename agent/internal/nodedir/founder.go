@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/gossip/gossip/agent/safefile"
+	"github.com/gossip/gossip/agent/x/safefile"
 )
 
 // Marks in data_dir for the next invited agent. The text of each is the store ID of an invitation.

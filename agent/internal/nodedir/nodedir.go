@@ -15,8 +15,8 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/gossip/gossip/agent/filelock"
-	"github.com/gossip/gossip/agent/safefile"
+	"github.com/gossip/gossip/agent/x/filelock"
+	"github.com/gossip/gossip/agent/x/safefile"
 )
 
 // ErrUnusable means that the folder cannot be created or locked, has no data, and is not in use.

@@ -12,7 +12,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/gossip/gossip/agent/format"
+	"github.com/gossip/gossip/agent/x/format"
 )
 
 // dataDir is a data_dir whose stores contain the name of the agent that created them.

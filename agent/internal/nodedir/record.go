@@ -6,8 +6,8 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/gossip/gossip/agent/format"
-	"github.com/gossip/gossip/agent/safefile"
+	"github.com/gossip/gossip/agent/x/format"
+	"github.com/gossip/gossip/agent/x/safefile"
 )
 
 const (

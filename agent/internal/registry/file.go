@@ -10,10 +10,10 @@ import (
 	"path/filepath"
 	"sync"
 
-	"github.com/gossip/gossip/agent/format"
 	"github.com/gossip/gossip/agent/internal/registry/definition"
 	"github.com/gossip/gossip/agent/internal/system/atomicfile"
 	"github.com/gossip/gossip/agent/service"
+	"github.com/gossip/gossip/agent/x/format"
 )
 
 const formatVersion = 1 // of both files

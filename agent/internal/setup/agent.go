@@ -11,7 +11,7 @@ import (
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/client"
 	"github.com/gossip/gossip/agent/internal/system/life"
-	"github.com/gossip/gossip/agent/invitation"
+	"github.com/gossip/gossip/agent/x/invitation"
 )
 
 // status is what the agent of this host reports. It is zero if the agent does not answer.

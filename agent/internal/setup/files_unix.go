@@ -12,7 +12,7 @@ import (
 	"strconv"
 	"syscall"
 
-	"github.com/gossip/gossip/agent/filelock"
+	"github.com/gossip/gossip/agent/x/filelock"
 )
 
 func ownerOf(info fs.FileInfo) owner {

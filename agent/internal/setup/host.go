@@ -19,8 +19,8 @@ import (
 	"github.com/gossip/gossip/agent/internal/keyfile"
 	"github.com/gossip/gossip/agent/internal/nodedir"
 	"github.com/gossip/gossip/agent/internal/system/localuser"
-	"github.com/gossip/gossip/agent/invitation"
-	"github.com/gossip/gossip/agent/textfile"
+	"github.com/gossip/gossip/agent/x/invitation"
+	"github.com/gossip/gossip/agent/x/textfile"
 )
 
 const (

@@ -10,7 +10,7 @@ import (
 
 	"github.com/gossip/gossip/agent"
 	"github.com/gossip/gossip/agent/agenttest"
-	"github.com/gossip/gossip/agent/invitation"
+	"github.com/gossip/gossip/agent/x/invitation"
 )
 
 func TestSeedsAreAsked(t *testing.T) {

@@ -12,7 +12,7 @@ import (
 
 	"github.com/gossip/gossip/agent/internal/config"
 	"github.com/gossip/gossip/agent/internal/keyfile"
-	"github.com/gossip/gossip/agent/invitation"
+	"github.com/gossip/gossip/agent/x/invitation"
 )
 
 // This file plans how a host enters a cluster. The plan of 'gossip service init' is in

@@ -10,7 +10,7 @@ import (
 
 	"github.com/gossip/gossip/agent/internal/cluster/advertise"
 	"github.com/gossip/gossip/agent/internal/config"
-	"github.com/gossip/gossip/agent/invitation"
+	"github.com/gossip/gossip/agent/x/invitation"
 )
 
 func key(b byte) []byte { return bytes.Repeat([]byte{b}, 32) }

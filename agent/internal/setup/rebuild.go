@@ -8,7 +8,7 @@ import (
 
 	"github.com/gossip/gossip/agent/client"
 	"github.com/gossip/gossip/agent/internal/cluster/gossip"
-	"github.com/gossip/gossip/agent/invitation"
+	"github.com/gossip/gossip/agent/x/invitation"
 )
 
 // Lost describes a cluster that has no hosts any more.

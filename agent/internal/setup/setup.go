@@ -15,7 +15,7 @@ import (
 
 	"github.com/gossip/gossip/agent/client"
 	"github.com/gossip/gossip/agent/internal/config"
-	"github.com/gossip/gossip/agent/invitation"
+	"github.com/gossip/gossip/agent/x/invitation"
 )
 
 // DefaultTimeout covers the time in which members find a rebuilt seed.

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent/internal/keyfile"
-	"github.com/gossip/gossip/agent/invitation"
+	"github.com/gossip/gossip/agent/x/invitation"
 )
 
 func check(t *testing.T, err error) {

@@ -6,10 +6,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/gossip/gossip/agent/gate"
 	"github.com/gossip/gossip/agent/internal/registry"
 	"github.com/gossip/gossip/agent/internal/registry/check"
 	"github.com/gossip/gossip/agent/service"
+	"github.com/gossip/gossip/agent/x/gate"
 )
 
 // maxOutput is how many bytes of the output of a check an error has.

@@ -24,13 +24,13 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/gossip/gossip/agent/api"
-	"github.com/gossip/gossip/agent/gate"
 	"github.com/gossip/gossip/agent/internal/cluster/peer"
 	"github.com/gossip/gossip/agent/internal/registry"
 	"github.com/gossip/gossip/agent/internal/system/life"
 	"github.com/gossip/gossip/agent/internal/update/balancer"
 	"github.com/gossip/gossip/agent/internal/view"
 	"github.com/gossip/gossip/agent/service"
+	"github.com/gossip/gossip/agent/x/gate"
 )
 
 // DefaultBalancerTimeout is the default of Request.BalancerTimeout.

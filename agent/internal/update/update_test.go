@@ -15,7 +15,6 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/gossip/gossip/agent/gate"
 	"github.com/gossip/gossip/agent/internal/cluster/peer"
 	"github.com/gossip/gossip/agent/internal/registry"
 	"github.com/gossip/gossip/agent/internal/registry/check"
@@ -23,6 +22,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/update/balancer"
 	"github.com/gossip/gossip/agent/internal/view"
 	"github.com/gossip/gossip/agent/service"
+	"github.com/gossip/gossip/agent/x/gate"
 )
 
 // host has a real registry with the service web. Its alias check follows the field status.

@@ -9,9 +9,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/gossip/gossip/agent/gate"
 	"github.com/gossip/gossip/agent/internal/registry"
 	"github.com/gossip/gossip/agent/service"
+	"github.com/gossip/gossip/agent/x/gate"
 )
 
 // has reports whether an instance belongs to the update. One that was selected by its ID still does

@@ -56,7 +56,7 @@ func TestSite(t *testing.T) {
 	p.sees("Service discovery without servers", "Discovery", "Deploys", "Reference")
 	p.shot("site-home")
 	p.until(inWindow("#mdbook-sidebar a", "Install"))
-	version, err := os.ReadFile("../../../agent/buildinfo/VERSION")
+	version, err := os.ReadFile("../../../agent/x/buildinfo/VERSION")
 	must(t, err)
 	p.sees("gossip " + strings.TrimSpace(string(version)))
 

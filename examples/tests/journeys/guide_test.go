@@ -244,7 +244,7 @@ func TestPagesNameThisVersion(t *testing.T) {
 	if _, err := exec.LookPath("git"); err != nil {
 		t.Skip("needs git")
 	}
-	text, err := os.ReadFile(filepath.Join(root, "agent/buildinfo/VERSION"))
+	text, err := os.ReadFile(filepath.Join(root, "agent/x/buildinfo/VERSION"))
 	check(t, err)
 	want := strings.TrimSuffix(strings.TrimSpace(string(text)), "-dev")
 	const file = `(?:gossip(?:-lbsync)?[_:=-]|VERSION=)v?(\d+\.\d+\.\d+)`

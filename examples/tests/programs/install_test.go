@@ -138,7 +138,7 @@ func taggedClone(t *testing.T) clone {
 	r := repository{t, t.TempDir()}
 	r.run(`git clone --shared --no-tags "$SOURCE" .
 		echo "` + tagged + ` $(git rev-parse HEAD)" >>.ci/releases
-		echo 0.100.0-dev >agent/buildinfo/VERSION
+		echo 0.100.0-dev >agent/x/buildinfo/VERSION
 		git commit -am next
 		make tags`)
 	// Go remembers tags, so these must not reach the user's module cache. That cache serves as a proxy.

@@ -69,14 +69,14 @@ func TestVersionsAndTags(t *testing.T) {
 	}
 	const all = "agent/v1.10.0 lbsync/v1.10.0 v1.10.0"
 
-	r.run(`mkdir -p .ci agent/buildinfo
+	r.run(`mkdir -p .ci agent/x/buildinfo
 		cp "$SOURCE"/Makefile .
 		cp "$SOURCE"/.ci/version "$SOURCE"/.ci/tag "$SOURCE"/.ci/publish .ci
 		printf '#!/bin/sh\n[ ! -e stale ] || { echo stale pins; exit 1; }\n' >.ci/pin
 		chmod +x .ci/pin
 		printf 'use (\n\t./agent\n\t./lbsync\n)\n' >go.work
 		echo '# releases' >.ci/releases
-		echo 1.10.0 >agent/buildinfo/VERSION`)
+		echo 1.10.0 >agent/x/buildinfo/VERSION`)
 	versions("without git", "v1.10.0-dev", "v1.10.0-dev")
 	r.run(`git init && git add go.work && git commit -m old
 		echo "1.9.0 $(git rev-parse HEAD)" >>.ci/releases
@@ -116,7 +116,7 @@ func TestVersionsAndTags(t *testing.T) {
 	r.run(`echo "1.10.0 $(git rev-parse HEAD~)" >>.ci/releases && git commit -am record && git tag -d $(git tag)`)
 	versions("after the release, without tags", "v1.10.0-dev", "v1.10.0-dev")
 
-	r.run("echo 1.11.0-dev >agent/buildinfo/VERSION && git commit -am next && make tags")
+	r.run("echo 1.11.0-dev >agent/x/buildinfo/VERSION && git commit -am next && make tags")
 	versions("before the next release", "v1.11.0-dev", "v1.11.0-dev")
 	tags("HEAD~3", all)
 	tags("HEAD", "")

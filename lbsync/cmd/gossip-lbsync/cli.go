@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/gossip/gossip/agent/flags"
+	"github.com/gossip/gossip/agent/x/flags"
 	"github.com/gossip/gossip/lbsync/internal/config"
 	"github.com/gossip/gossip/lbsync/internal/decide"
 	"github.com/gossip/gossip/lbsync/internal/record"

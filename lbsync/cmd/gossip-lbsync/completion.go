@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/gossip/gossip/agent/flags"
+	"github.com/gossip/gossip/agent/x/flags"
 	"github.com/gossip/gossip/lbsync/internal/config"
 	"github.com/gossip/gossip/lbsync/internal/control"
 	"github.com/gossip/gossip/lbsync/internal/reconcile"

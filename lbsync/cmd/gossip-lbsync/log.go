@@ -6,7 +6,7 @@ import (
 	"log/slog"
 	"time"
 
-	"github.com/gossip/gossip/agent/logqueue"
+	"github.com/gossip/gossip/agent/x/logqueue"
 )
 
 // logWait is the time limit for writing the last lines of the log.

@@ -7,8 +7,8 @@ import (
 	"os/signal"
 	"syscall"
 
-	"github.com/gossip/gossip/agent/buildinfo"
-	"github.com/gossip/gossip/agent/subprocess"
+	"github.com/gossip/gossip/agent/x/buildinfo"
+	"github.com/gossip/gossip/agent/x/subprocess"
 )
 
 // The build sets version and commit (-ldflags "-X main.version=v1.2.3").

@@ -11,7 +11,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/gossip/gossip/agent/textfile"
+	"github.com/gossip/gossip/agent/x/textfile"
 	"github.com/gossip/gossip/lbsync/internal/adapter"
 	"github.com/gossip/gossip/lbsync/internal/atomicfile"
 	"github.com/gossip/gossip/lbsync/internal/config"

@@ -43,13 +43,15 @@ func TestImports(t *testing.T) {
 					if pkg != "internal/source" && pkg != "internal/reconcile" {
 						t.Errorf("%s imports %s: only internal/source speaks with an agent", pkg, imp)
 					}
-				case "agent/subprocess":
+				case "agent/x/subprocess":
 					if pkg != "internal/command" && pkg != "cmd/gossip-lbsync" {
 						t.Errorf("%s imports %s: only internal/command runs programs", pkg, imp)
 					}
 				case "dnsserver/zone":
 					// for the DNS labels of members
-				case "agent/api", "agent/buildinfo", "agent/filelock", "agent/flags", "agent/format", "agent/guard", "agent/logqueue", "agent/safefile", "agent/service", "agent/textfile", "agent/x/errno":
+				case "agent/api", "agent/service", "agent/x/buildinfo", "agent/x/errno",
+					"agent/x/filelock", "agent/x/flags", "agent/x/format", "agent/x/guard",
+					"agent/x/logqueue", "agent/x/safefile", "agent/x/textfile":
 				case "agent/agenttest/loopback":
 					if pkg != "internal/lbtest" {
 						t.Errorf("%s imports %s: it is for tests only", pkg, imp)

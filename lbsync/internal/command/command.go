@@ -14,7 +14,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/gossip/gossip/agent/subprocess"
+	"github.com/gossip/gossip/agent/x/subprocess"
 )
 
 // MaxOutput is the maximum size of the output in bytes. The end is kept.

@@ -7,7 +7,7 @@ import (
 	"github.com/hashicorp/hcl/v2"
 	"github.com/hashicorp/hcl/v2/hclsyntax"
 
-	"github.com/gossip/gossip/agent/textfile"
+	"github.com/gossip/gossip/agent/x/textfile"
 )
 
 // Block is a block at the top of an HCL file.

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/gossip/gossip/agent/guard"
+	"github.com/gossip/gossip/agent/x/guard"
 	"github.com/gossip/gossip/lbsync/internal/desired"
 	"github.com/gossip/gossip/lbsync/internal/instance"
 	"github.com/gossip/gossip/lbsync/internal/pool"

@@ -5,7 +5,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/gossip/gossip/agent/guard"
+	"github.com/gossip/gossip/agent/x/guard"
 	"github.com/gossip/gossip/lbsync/internal/desired"
 	"github.com/gossip/gossip/lbsync/internal/instance"
 )

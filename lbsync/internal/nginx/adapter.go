@@ -13,7 +13,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/gossip/gossip/agent/textfile"
+	"github.com/gossip/gossip/agent/x/textfile"
 	"github.com/gossip/gossip/lbsync/internal/adapter"
 	"github.com/gossip/gossip/lbsync/internal/command"
 	"github.com/gossip/gossip/lbsync/internal/config"

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/gossip/gossip/agent/client"
-	"github.com/gossip/gossip/agent/guard"
+	"github.com/gossip/gossip/agent/x/guard"
 	"github.com/gossip/gossip/lbsync/internal/decide"
 )
 

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/gossip/gossip/agent/guard"
+	"github.com/gossip/gossip/agent/x/guard"
 	"github.com/gossip/gossip/lbsync/internal/adapter"
 	"github.com/gossip/gossip/lbsync/internal/pool"
 )

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/gossip/gossip/agent/format"
+	"github.com/gossip/gossip/agent/x/format"
 	"github.com/gossip/gossip/lbsync/internal/lbtest"
 	"github.com/gossip/gossip/lbsync/internal/record"
 )

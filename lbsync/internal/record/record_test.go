@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/gossip/gossip/agent/guard"
+	"github.com/gossip/gossip/agent/x/guard"
 	"github.com/gossip/gossip/lbsync/internal/decide"
 	"github.com/gossip/gossip/lbsync/internal/instance"
 	"github.com/gossip/gossip/lbsync/internal/lbtest"

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/gossip/gossip/agent/textfile"
+	"github.com/gossip/gossip/agent/x/textfile"
 )
 
 // ErrNotRunning means that there is no process to reload. It loads the files when it starts.

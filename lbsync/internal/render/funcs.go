@@ -16,7 +16,7 @@ import (
 	"strings"
 	"text/template"
 
-	"github.com/gossip/gossip/agent/textfile"
+	"github.com/gossip/gossip/agent/x/textfile"
 	"github.com/gossip/gossip/lbsync/internal/adapter"
 	"github.com/gossip/gossip/lbsync/internal/pool"
 )

@@ -14,7 +14,7 @@ import (
 	"text/template"
 
 	"github.com/gossip/gossip/agent/api"
-	"github.com/gossip/gossip/agent/textfile"
+	"github.com/gossip/gossip/agent/x/textfile"
 	"github.com/gossip/gossip/lbsync/internal/adapter"
 	"github.com/gossip/gossip/lbsync/internal/config"
 	"github.com/gossip/gossip/lbsync/internal/pool"

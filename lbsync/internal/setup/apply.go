@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/gossip/gossip/agent/safefile"
+	"github.com/gossip/gossip/agent/x/safefile"
 	"github.com/gossip/gossip/lbsync/internal/adapter"
 	"github.com/gossip/gossip/lbsync/internal/config"
 	"github.com/gossip/gossip/lbsync/internal/control"

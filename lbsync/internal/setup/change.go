@@ -14,8 +14,8 @@ import (
 
 	"github.com/rogpeppe/go-internal/diff"
 
-	"github.com/gossip/gossip/agent/safefile"
-	"github.com/gossip/gossip/agent/textfile"
+	"github.com/gossip/gossip/agent/x/safefile"
+	"github.com/gossip/gossip/agent/x/textfile"
 )
 
 // change is the old and the new content of a file. A content is nil if the file does not exist.

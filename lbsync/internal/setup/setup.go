@@ -28,7 +28,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/gossip/gossip/agent/filelock"
+	"github.com/gossip/gossip/agent/x/filelock"
 	"github.com/gossip/gossip/lbsync/internal/config"
 	"github.com/gossip/gossip/lbsync/internal/control"
 	"github.com/gossip/gossip/lbsync/internal/reconcile"

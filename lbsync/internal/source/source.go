@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent/client"
-	"github.com/gossip/gossip/agent/guard"
+	"github.com/gossip/gossip/agent/x/guard"
 	"github.com/gossip/gossip/lbsync/internal/config"
 )
 

@@ -73,8 +73,9 @@ func TestProviderIsAClient(t *testing.T) {
 func TestImportsFromAgent(t *testing.T) {
 	t.Parallel()
 	allowed := []string{
-		agent + "/api", agent + "/buildinfo", agent + "/client", agent + "/format", agent + "/gate", agent + "/guard",
-		agent + "/invitation", agent + "/safefile", agent + "/service", agent + "/textfile",
+		agent + "/api", agent + "/client", agent + "/service",
+		agent + "/x/buildinfo", agent + "/x/format", agent + "/x/gate", agent + "/x/guard",
+		agent + "/x/invitation", agent + "/x/safefile", agent + "/x/textfile",
 	}
 	for _, p := range list(t, module+"/...") {
 		for _, path := range p.Imports {

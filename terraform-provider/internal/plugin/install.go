@@ -11,7 +11,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/gossip/gossip/agent/safefile"
+	"github.com/gossip/gossip/agent/x/safefile"
 )
 
 const source = "gossip/gossip"

@@ -10,7 +10,7 @@ import (
 
 	"github.com/hashicorp/terraform-plugin-framework/providerserver"
 
-	"github.com/gossip/gossip/agent/buildinfo"
+	"github.com/gossip/gossip/agent/x/buildinfo"
 	"github.com/gossip/gossip/terraform-provider/internal/provider"
 	"github.com/gossip/gossip/terraform-provider/internal/session"
 )

@@ -13,7 +13,7 @@ import (
 	"github.com/hashicorp/terraform-plugin-framework/types"
 
 	"github.com/gossip/gossip/agent/api"
-	"github.com/gossip/gossip/agent/gate"
+	"github.com/gossip/gossip/agent/x/gate"
 	"github.com/gossip/gossip/terraform-provider/internal/membership"
 	"github.com/gossip/gossip/terraform-provider/internal/poll"
 )

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
-	"github.com/gossip/gossip/agent/gate"
 	"github.com/gossip/gossip/agent/service"
+	"github.com/gossip/gossip/agent/x/gate"
 	"github.com/gossip/gossip/terraform-provider/internal/membership"
 )
 

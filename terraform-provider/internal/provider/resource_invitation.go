@@ -17,8 +17,8 @@ import (
 	"github.com/hashicorp/terraform-plugin-framework/schema/validator"
 	"github.com/hashicorp/terraform-plugin-framework/types"
 
-	"github.com/gossip/gossip/agent/invitation"
-	"github.com/gossip/gossip/agent/textfile"
+	"github.com/gossip/gossip/agent/x/invitation"
+	"github.com/gossip/gossip/agent/x/textfile"
 	"github.com/gossip/gossip/terraform-provider/internal/keyid"
 	"github.com/gossip/gossip/terraform-provider/internal/session"
 	"github.com/gossip/gossip/terraform-provider/internal/validate"

@@ -13,7 +13,7 @@ import (
 	"github.com/hashicorp/terraform-plugin-go/tftypes"
 
 	"github.com/gossip/gossip/agent/agenttest/loopback"
-	"github.com/gossip/gossip/agent/invitation"
+	"github.com/gossip/gossip/agent/x/invitation"
 	"github.com/gossip/gossip/terraform-provider/internal/keyid"
 )
 

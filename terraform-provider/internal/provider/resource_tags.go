@@ -24,8 +24,8 @@ import (
 	"github.com/hashicorp/terraform-plugin-framework/tfsdk"
 	"github.com/hashicorp/terraform-plugin-framework/types"
 
-	"github.com/gossip/gossip/agent/format"
 	"github.com/gossip/gossip/agent/service"
+	"github.com/gossip/gossip/agent/x/format"
 	"github.com/gossip/gossip/terraform-provider/internal/session"
 	"github.com/gossip/gossip/terraform-provider/internal/tagowner"
 	"github.com/gossip/gossip/terraform-provider/internal/validate"

@@ -18,11 +18,11 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/gossip/gossip/agent/format"
 	"github.com/gossip/gossip/agent/internal/entries/kv"
 	"github.com/gossip/gossip/agent/internal/registry/definition"
 	"github.com/gossip/gossip/agent/internal/view"
 	"github.com/gossip/gossip/agent/service"
+	"github.com/gossip/gossip/agent/x/format"
 )
 
 // Prefix begins the keys of all external nodes.

@@ -25,8 +25,8 @@ import (
 	"github.com/gossip/gossip/agent/internal/logs/telemetry"
 	"github.com/gossip/gossip/agent/internal/system/fdstore"
 	"github.com/gossip/gossip/agent/internal/system/osservice"
-	"github.com/gossip/gossip/agent/logqueue"
-	"github.com/gossip/gossip/agent/subprocess"
+	"github.com/gossip/gossip/agent/x/logqueue"
+	"github.com/gossip/gossip/agent/x/subprocess"
 )
 
 const (

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent/internal/cli"
-	"github.com/gossip/gossip/agent/subprocess"
+	"github.com/gossip/gossip/agent/x/subprocess"
 )
 
 // prepareStop handles a signal to stop. It leaves the cluster if the settings ask for that.

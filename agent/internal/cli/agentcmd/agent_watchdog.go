@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent/internal/cli"
-	"github.com/gossip/gossip/agent/subprocess"
+	"github.com/gossip/gossip/agent/x/subprocess"
 )
 
 // supervised reports whether this is the main process of a unit. A process that has only inherited

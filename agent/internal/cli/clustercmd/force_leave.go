@@ -9,10 +9,10 @@ import (
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/client"
-	"github.com/gossip/gossip/agent/flags"
 	"github.com/gossip/gossip/agent/internal/cli"
 	"github.com/gossip/gossip/agent/internal/cli/lookup"
 	"github.com/gossip/gossip/agent/internal/wire"
+	"github.com/gossip/gossip/agent/x/flags"
 )
 
 // ForceLeave returns the command 'gossip force-leave'.

@@ -8,7 +8,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/cli"
 	"github.com/gossip/gossip/agent/internal/cli/hostsetup"
 	"github.com/gossip/gossip/agent/internal/setup"
-	"github.com/gossip/gossip/agent/invitation"
+	"github.com/gossip/gossip/agent/x/invitation"
 )
 
 // Init returns the command 'gossip init'.

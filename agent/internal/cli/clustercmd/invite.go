@@ -10,7 +10,7 @@ import (
 	"github.com/gossip/gossip/agent/client"
 	"github.com/gossip/gossip/agent/internal/cli"
 	"github.com/gossip/gossip/agent/internal/config"
-	"github.com/gossip/gossip/agent/invitation"
+	"github.com/gossip/gossip/agent/x/invitation"
 )
 
 // Invite returns the command 'gossip invite'.

@@ -14,8 +14,8 @@ import (
 	"github.com/gossip/gossip/agent/internal/cli/hostsetup"
 	"github.com/gossip/gossip/agent/internal/cli/output"
 	"github.com/gossip/gossip/agent/internal/setup"
-	"github.com/gossip/gossip/agent/invitation"
-	"github.com/gossip/gossip/agent/textfile"
+	"github.com/gossip/gossip/agent/x/invitation"
+	"github.com/gossip/gossip/agent/x/textfile"
 )
 
 // Join returns the command 'gossip join'.

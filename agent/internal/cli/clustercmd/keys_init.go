@@ -11,8 +11,8 @@ import (
 
 	"github.com/gossip/gossip/agent/internal/cli"
 	"github.com/gossip/gossip/agent/internal/config"
-	"github.com/gossip/gossip/agent/safefile"
-	"github.com/gossip/gossip/agent/textfile"
+	"github.com/gossip/gossip/agent/x/safefile"
+	"github.com/gossip/gossip/agent/x/textfile"
 )
 
 func keysInitCommand() *cli.Command {

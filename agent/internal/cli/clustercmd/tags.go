@@ -9,11 +9,11 @@ import (
 	"strings"
 
 	"github.com/gossip/gossip/agent/client"
-	"github.com/gossip/gossip/agent/flags"
 	"github.com/gossip/gossip/agent/internal/backend/problems"
 	"github.com/gossip/gossip/agent/internal/cli"
 	"github.com/gossip/gossip/agent/internal/cli/lookup"
 	"github.com/gossip/gossip/agent/internal/cli/output"
+	"github.com/gossip/gossip/agent/x/flags"
 )
 
 // Tags returns the command 'gossip tags'.

@@ -8,8 +8,8 @@ import (
 
 	"github.com/gossip/gossip/agent/internal/cli"
 	"github.com/gossip/gossip/agent/internal/config"
-	"github.com/gossip/gossip/agent/safefile"
-	"github.com/gossip/gossip/agent/textfile"
+	"github.com/gossip/gossip/agent/x/safefile"
+	"github.com/gossip/gossip/agent/x/textfile"
 	"github.com/gossip/gossip/dnsserver/dnssec"
 )
 

@@ -15,7 +15,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/cli/output"
 	"github.com/gossip/gossip/agent/internal/config"
 	"github.com/gossip/gossip/agent/internal/dns/dnssnippet"
-	"github.com/gossip/gossip/agent/textfile"
+	"github.com/gossip/gossip/agent/x/textfile"
 	"github.com/gossip/gossip/dnsserver/dnssec"
 )
 

@@ -13,10 +13,10 @@ import (
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/client"
-	"github.com/gossip/gossip/agent/flags"
 	"github.com/gossip/gossip/agent/internal/cli"
 	"github.com/gossip/gossip/agent/internal/cli/lookup"
 	"github.com/gossip/gossip/agent/internal/cli/output"
+	"github.com/gossip/gossip/agent/x/flags"
 )
 
 // errInterrupted ends a command that was waiting when it was interrupted.

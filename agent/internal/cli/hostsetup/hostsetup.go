@@ -15,7 +15,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/cli/output"
 	"github.com/gossip/gossip/agent/internal/setup"
 	"github.com/gossip/gossip/agent/internal/system/phrase"
-	"github.com/gossip/gossip/agent/invitation"
+	"github.com/gossip/gossip/agent/x/invitation"
 )
 
 // Help describes what init and join have in common.

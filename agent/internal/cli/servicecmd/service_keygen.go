@@ -11,7 +11,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/cli"
 	"github.com/gossip/gossip/agent/internal/deploy/bundle"
 	"github.com/gossip/gossip/agent/internal/setup"
-	"github.com/gossip/gossip/agent/safefile"
+	"github.com/gossip/gossip/agent/x/safefile"
 )
 
 func serviceKeygenCommand() *cli.Command {

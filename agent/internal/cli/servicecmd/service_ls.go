@@ -9,13 +9,13 @@ import (
 	"strings"
 
 	"github.com/gossip/gossip/agent/client"
-	"github.com/gossip/gossip/agent/flags"
 	"github.com/gossip/gossip/agent/internal/cli"
 	"github.com/gossip/gossip/agent/internal/cli/describe"
 	"github.com/gossip/gossip/agent/internal/cli/lookup"
 	"github.com/gossip/gossip/agent/internal/cli/output"
 	"github.com/gossip/gossip/agent/internal/filter"
 	"github.com/gossip/gossip/agent/internal/system/phrase"
+	"github.com/gossip/gossip/agent/x/flags"
 )
 
 func serviceListCommand() *cli.Command {

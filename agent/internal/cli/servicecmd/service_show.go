@@ -10,12 +10,12 @@ import (
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/client"
-	"github.com/gossip/gossip/agent/flags"
 	"github.com/gossip/gossip/agent/internal/cli"
 	"github.com/gossip/gossip/agent/internal/cli/describe"
 	"github.com/gossip/gossip/agent/internal/cli/lookup"
 	"github.com/gossip/gossip/agent/internal/cli/output"
 	"github.com/gossip/gossip/agent/service"
+	"github.com/gossip/gossip/agent/x/flags"
 )
 
 func serviceShowCommand() *cli.Command {

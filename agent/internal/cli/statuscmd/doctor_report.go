@@ -11,7 +11,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/bugreport"
 	"github.com/gossip/gossip/agent/internal/cli"
 	"github.com/gossip/gossip/agent/internal/cli/output"
-	"github.com/gossip/gossip/agent/safefile"
+	"github.com/gossip/gossip/agent/x/safefile"
 )
 
 // bugReport is 'gossip doctor -report'.

@@ -6,10 +6,10 @@ import (
 	"strings"
 
 	"github.com/gossip/gossip/agent/api"
-	"github.com/gossip/gossip/agent/flags"
 	"github.com/gossip/gossip/agent/internal/cli"
 	"github.com/gossip/gossip/agent/internal/cli/output"
 	"github.com/gossip/gossip/agent/internal/system/codes"
+	"github.com/gossip/gossip/agent/x/flags"
 )
 
 // errIncomplete ends 'gossip status' if it has found no fault, but could not read everything.

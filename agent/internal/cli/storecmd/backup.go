@@ -14,13 +14,13 @@ import (
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/client"
-	versions "github.com/gossip/gossip/agent/format"
 	"github.com/gossip/gossip/agent/internal/cli"
 	"github.com/gossip/gossip/agent/internal/entries/backup"
 	"github.com/gossip/gossip/agent/internal/entries/kv"
 	"github.com/gossip/gossip/agent/internal/system/phrase"
-	"github.com/gossip/gossip/agent/safefile"
-	"github.com/gossip/gossip/agent/textfile"
+	versions "github.com/gossip/gossip/agent/x/format"
+	"github.com/gossip/gossip/agent/x/safefile"
+	"github.com/gossip/gossip/agent/x/textfile"
 )
 
 // Backup returns the command 'gossip backup'.

@@ -7,9 +7,9 @@ import (
 	"strings"
 
 	"github.com/gossip/gossip/agent/client"
-	"github.com/gossip/gossip/agent/flags"
 	"github.com/gossip/gossip/agent/internal/cli"
 	"github.com/gossip/gossip/agent/internal/cli/lookup"
+	"github.com/gossip/gossip/agent/x/flags"
 )
 
 func kvGetCommand() *cli.Command {

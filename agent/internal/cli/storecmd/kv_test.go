@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
-	"github.com/gossip/gossip/agent/api/frame"
 	"github.com/gossip/gossip/agent/client"
 	"github.com/gossip/gossip/agent/internal/cli"
+	"github.com/gossip/gossip/agent/internal/frame"
 )
 
 func TestSlowDeletion(t *testing.T) {

@@ -16,7 +16,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/setup"
 	"github.com/gossip/gossip/agent/internal/system/life"
 	"github.com/gossip/gossip/agent/internal/system/phrase"
-	"github.com/gossip/gossip/agent/invitation"
+	"github.com/gossip/gossip/agent/x/invitation"
 )
 
 // hostFlags defines the options of init that apply to a rebuild.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/gossip/gossip/agent/internal/cluster/gossip/mlprivate"
 	"github.com/gossip/gossip/agent/internal/keyfile"
-	"github.com/gossip/gossip/agent/safefile"
+	"github.com/gossip/gossip/agent/x/safefile"
 )
 
 // Keyring is the set of gossip keys, the first of which encrypts; all of them decrypt. Changes are written

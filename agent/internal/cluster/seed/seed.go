@@ -15,7 +15,7 @@ import (
 	"unicode"
 
 	"github.com/gossip/gossip/agent/internal/config"
-	"github.com/gossip/gossip/agent/subprocess"
+	"github.com/gossip/gossip/agent/x/subprocess"
 )
 
 const (

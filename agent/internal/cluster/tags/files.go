@@ -8,11 +8,11 @@ import (
 	"maps"
 	"path/filepath"
 
-	"github.com/gossip/gossip/agent/format"
 	"github.com/gossip/gossip/agent/internal/system/atomicfile"
 	"github.com/gossip/gossip/agent/internal/system/jsontext"
-	"github.com/gossip/gossip/agent/safefile"
-	"github.com/gossip/gossip/agent/textfile"
+	"github.com/gossip/gossip/agent/x/format"
+	"github.com/gossip/gossip/agent/x/safefile"
+	"github.com/gossip/gossip/agent/x/textfile"
 )
 
 const (

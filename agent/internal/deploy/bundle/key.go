@@ -18,7 +18,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/gossip/gossip/agent/textfile"
+	"github.com/gossip/gossip/agent/x/textfile"
 )
 
 const (

@@ -9,13 +9,13 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/gossip/gossip/agent/filelock"
 	"github.com/gossip/gossip/agent/internal/deploy/bundle"
 	"github.com/gossip/gossip/agent/internal/deploy/install/compose"
 	"github.com/gossip/gossip/agent/internal/deploy/install/folder"
 	"github.com/gossip/gossip/agent/internal/deploy/install/plan"
 	"github.com/gossip/gossip/agent/internal/deploy/install/protocol"
 	"github.com/gossip/gossip/agent/internal/deploy/rollout/force"
+	"github.com/gossip/gossip/agent/x/filelock"
 )
 
 // This file brings the files of a release to the host, and restarts the units of -dir. Package

@@ -12,13 +12,13 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
-	"github.com/gossip/gossip/agent/filelock"
 	"github.com/gossip/gossip/agent/internal/deploy/bundle"
 	"github.com/gossip/gossip/agent/internal/deploy/install/compose"
 	"github.com/gossip/gossip/agent/internal/deploy/install/observe"
 	"github.com/gossip/gossip/agent/internal/deploy/install/protocol"
 	"github.com/gossip/gossip/agent/internal/deploy/rollout/force"
 	"github.com/gossip/gossip/agent/internal/system/life"
+	"github.com/gossip/gossip/agent/x/filelock"
 )
 
 // This file runs an install, and skips a release that the host has already.

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/gossip/gossip/agent/internal/deploy/bundle"
-	"github.com/gossip/gossip/agent/safefile"
+	"github.com/gossip/gossip/agent/x/safefile"
 )
 
 // This file stores the host keys. signed.go refuses releases that they do not verify.

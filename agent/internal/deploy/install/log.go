@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent/internal/deploy/install/compose"
-	"github.com/gossip/gossip/agent/safefile"
+	"github.com/gossip/gossip/agent/x/safefile"
 )
 
 const (

@@ -9,14 +9,14 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
-	"github.com/gossip/gossip/agent/format"
 	"github.com/gossip/gossip/agent/internal/deploy/install/compose"
 	"github.com/gossip/gossip/agent/internal/deploy/install/folder"
 	"github.com/gossip/gossip/agent/internal/deploy/install/observe"
 	"github.com/gossip/gossip/agent/internal/deploy/install/plan"
 	"github.com/gossip/gossip/agent/internal/deploy/install/protocol"
 	"github.com/gossip/gossip/agent/internal/deploy/rollout/force"
-	"github.com/gossip/gossip/agent/safefile"
+	"github.com/gossip/gossip/agent/x/format"
+	"github.com/gossip/gossip/agent/x/safefile"
 )
 
 const (

@@ -6,10 +6,10 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
-	"github.com/gossip/gossip/agent/gate"
 	"github.com/gossip/gossip/agent/internal/deploy/rollout/decide"
 	"github.com/gossip/gossip/agent/internal/registry"
 	"github.com/gossip/gossip/agent/internal/update"
+	"github.com/gossip/gossip/agent/x/gate"
 )
 
 // selection returns the instances of this agent that a rollout concerns.

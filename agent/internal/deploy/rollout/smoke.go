@@ -8,7 +8,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/gossip/gossip/agent/gate"
 	"github.com/gossip/gossip/agent/internal/deploy/rollout/decide"
 	"github.com/gossip/gossip/agent/internal/deploy/rollout/force"
 	"github.com/gossip/gossip/agent/internal/deploy/rollout/kind"
@@ -19,6 +18,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/system/phrase"
 	"github.com/gossip/gossip/agent/internal/system/strain"
 	"github.com/gossip/gossip/agent/internal/view"
+	"github.com/gossip/gossip/agent/x/gate"
 )
 
 // This file sends the requests of the smoke test. Package decide judges them.

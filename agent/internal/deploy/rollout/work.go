@@ -6,11 +6,11 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
-	"github.com/gossip/gossip/agent/gate"
 	"github.com/gossip/gossip/agent/internal/deploy/rollout/decide"
 	"github.com/gossip/gossip/agent/internal/deploy/rollout/force"
 	"github.com/gossip/gossip/agent/internal/system/life"
 	"github.com/gossip/gossip/agent/internal/update"
+	"github.com/gossip/gossip/agent/x/gate"
 )
 
 // This file has the steps of one host: it drains, installs, awaits its checks, and serves again.

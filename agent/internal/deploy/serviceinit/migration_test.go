@@ -8,10 +8,10 @@ import (
 	"testing"
 
 	"github.com/gossip/gossip/agent/api"
-	"github.com/gossip/gossip/agent/api/frame"
 	"github.com/gossip/gossip/agent/client"
 	"github.com/gossip/gossip/agent/internal/deploy/install"
 	"github.com/gossip/gossip/agent/internal/deploy/install/protocol"
+	"github.com/gossip/gossip/agent/internal/frame"
 	"github.com/gossip/gossip/agent/internal/setup"
 )
 

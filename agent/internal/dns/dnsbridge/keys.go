@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/gossip/gossip/agent/textfile"
+	"github.com/gossip/gossip/agent/x/textfile"
 	"github.com/gossip/gossip/dnsserver"
 	"github.com/gossip/gossip/dnsserver/dnssec"
 	"github.com/gossip/gossip/dnsserver/zone"

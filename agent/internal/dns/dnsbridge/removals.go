@@ -5,8 +5,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/gossip/gossip/agent/guard"
 	"github.com/gossip/gossip/agent/internal/view"
+	"github.com/gossip/gossip/agent/x/guard"
 	"github.com/gossip/gossip/dnsserver/zone"
 )
 

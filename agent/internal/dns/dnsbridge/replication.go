@@ -12,7 +12,7 @@ import (
 
 	"github.com/gossip/gossip/agent/internal/config"
 	"github.com/gossip/gossip/agent/internal/view"
-	"github.com/gossip/gossip/agent/textfile"
+	"github.com/gossip/gossip/agent/x/textfile"
 	"github.com/gossip/gossip/dnsserver/notify"
 	"github.com/gossip/gossip/dnsserver/transfer"
 	"github.com/gossip/gossip/dnsserver/tsig"

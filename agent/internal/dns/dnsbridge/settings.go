@@ -3,7 +3,7 @@ package dnsbridge
 import (
 	"github.com/gossip/gossip/agent/internal/config"
 	"github.com/gossip/gossip/agent/internal/system/descriptors"
-	"github.com/gossip/gossip/agent/textfile"
+	"github.com/gossip/gossip/agent/x/textfile"
 	"github.com/gossip/gossip/dnsserver"
 	"github.com/gossip/gossip/dnsserver/zone"
 )

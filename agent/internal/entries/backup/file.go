@@ -15,9 +15,9 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
-	"github.com/gossip/gossip/agent/format"
 	"github.com/gossip/gossip/agent/internal/access"
 	"github.com/gossip/gossip/agent/internal/entries/export"
+	"github.com/gossip/gossip/agent/x/format"
 )
 
 // File is a backup. It has secrets.

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
-	"github.com/gossip/gossip/agent/format"
-	"github.com/gossip/gossip/agent/textfile"
+	"github.com/gossip/gossip/agent/x/format"
+	"github.com/gossip/gossip/agent/x/textfile"
 )
 
 func sample() *File {

@@ -6,7 +6,7 @@ import (
 	"os"
 	"strconv"
 
-	"github.com/gossip/gossip/agent/format"
+	"github.com/gossip/gossip/agent/x/format"
 )
 
 // formatVersion covers the buckets and the encoding of entries.

@@ -27,7 +27,7 @@ import (
 	berrors "go.etcd.io/bbolt/errors"
 
 	"github.com/gossip/gossip/agent/internal/entries/kv"
-	"github.com/gossip/gossip/agent/safefile"
+	"github.com/gossip/gossip/agent/x/safefile"
 )
 
 // minSize is the size of the smallest file that bbolt accepts.

@@ -13,7 +13,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/entries/kv"
 	"github.com/gossip/gossip/agent/internal/system/phrase"
 	"github.com/gossip/gossip/agent/internal/system/proctree"
-	"github.com/gossip/gossip/agent/safefile"
+	"github.com/gossip/gossip/agent/x/safefile"
 )
 
 const (

@@ -8,11 +8,11 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/gossip/gossip/agent/format"
 	"github.com/gossip/gossip/agent/internal/event"
 	"github.com/gossip/gossip/agent/internal/system/atomicfile"
 	"github.com/gossip/gossip/agent/internal/wire/lamport"
-	"github.com/gossip/gossip/agent/safefile"
+	"github.com/gossip/gossip/agent/x/format"
+	"github.com/gossip/gossip/agent/x/safefile"
 )
 
 // QueueFile is the name of the file with the waiting events, in the agent's folder. It exists only

@@ -9,8 +9,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/gossip/gossip/agent/subprocess"
 	"github.com/gossip/gossip/agent/x/errno"
+	"github.com/gossip/gossip/agent/x/subprocess"
 )
 
 // This file runs a handler. script.go builds its variables and its standard input.

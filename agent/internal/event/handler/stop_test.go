@@ -10,10 +10,10 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/gossip/gossip/agent/format"
 	"github.com/gossip/gossip/agent/internal/event"
 	"github.com/gossip/gossip/agent/internal/event/handler"
 	"github.com/gossip/gossip/agent/internal/system/atomicfile"
+	"github.com/gossip/gossip/agent/x/format"
 )
 
 func TestQueueFile(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/gossip/gossip/agent/textfile"
+	"github.com/gossip/gossip/agent/x/textfile"
 	"github.com/gossip/gossip/dnsserver/certfile"
 )
 

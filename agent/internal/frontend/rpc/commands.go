@@ -7,9 +7,9 @@ import (
 	"strings"
 
 	"github.com/gossip/gossip/agent/api"
-	"github.com/gossip/gossip/agent/api/frame"
 	"github.com/gossip/gossip/agent/internal/access"
 	"github.com/gossip/gossip/agent/internal/event"
+	"github.com/gossip/gossip/agent/internal/frame"
 	"github.com/gossip/gossip/agent/internal/logs"
 	"github.com/gossip/gossip/agent/internal/sites"
 	"github.com/gossip/gossip/agent/internal/view"

@@ -13,8 +13,8 @@ import (
 	"github.com/hashicorp/go-metrics"
 
 	"github.com/gossip/gossip/agent/api"
-	"github.com/gossip/gossip/agent/api/frame"
 	"github.com/gossip/gossip/agent/internal/access"
+	"github.com/gossip/gossip/agent/internal/frame"
 )
 
 const (

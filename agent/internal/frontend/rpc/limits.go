@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
-	"github.com/gossip/gossip/agent/api/frame"
+	"github.com/gossip/gossip/agent/internal/frame"
 )
 
 // clientOf returns the key for counting connections: the IP address of the client.

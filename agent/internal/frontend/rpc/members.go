@@ -8,7 +8,7 @@ import (
 	"sync"
 
 	"github.com/gossip/gossip/agent/api"
-	"github.com/gossip/gossip/agent/api/frame"
+	"github.com/gossip/gossip/agent/internal/frame"
 	"github.com/gossip/gossip/agent/internal/sites"
 	"github.com/gossip/gossip/agent/internal/view"
 	"github.com/gossip/gossip/agent/service"

@@ -16,8 +16,8 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/gossip/gossip/agent/api"
-	"github.com/gossip/gossip/agent/api/frame"
 	"github.com/gossip/gossip/agent/internal/event"
+	"github.com/gossip/gossip/agent/internal/frame"
 	"github.com/gossip/gossip/agent/internal/frontend/rpc"
 	"github.com/gossip/gossip/agent/internal/simulation/harness"
 	"github.com/gossip/gossip/agent/internal/view"

@@ -15,8 +15,8 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
-	"github.com/gossip/gossip/agent/api/frame"
 	"github.com/gossip/gossip/agent/internal/event"
+	"github.com/gossip/gossip/agent/internal/frame"
 	"github.com/gossip/gossip/agent/internal/frontend/rpc"
 	"github.com/gossip/gossip/agent/internal/logs"
 	"github.com/gossip/gossip/agent/internal/simulation/harness"

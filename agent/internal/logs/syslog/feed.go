@@ -8,7 +8,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/gossip/gossip/agent/logqueue"
+	"github.com/gossip/gossip/agent/x/logqueue"
 )
 
 // Tag is the program name in syslog. It is Serf's, so that existing filters continue to work.

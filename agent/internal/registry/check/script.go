@@ -12,7 +12,7 @@ import (
 
 	"github.com/gossip/gossip/agent/internal/registry/definition"
 	"github.com/gossip/gossip/agent/service"
-	"github.com/gossip/gossip/agent/subprocess"
+	"github.com/gossip/gossip/agent/x/subprocess"
 )
 
 const (

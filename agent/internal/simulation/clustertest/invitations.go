@@ -11,7 +11,7 @@ import (
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/nodedir"
 	"github.com/gossip/gossip/agent/internal/simulation/inmemory"
-	"github.com/gossip/gossip/agent/invitation"
+	"github.com/gossip/gossip/agent/x/invitation"
 )
 
 // Invitation returns the invitation to a new cluster.

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/gossip/gossip/agent/invitation"
+	"github.com/gossip/gossip/agent/x/invitation"
 )
 
 // In an invited fleet, each identity stands for an invitation. All its hosts have one store, so there

@@ -9,7 +9,7 @@ import (
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/config"
 	"github.com/gossip/gossip/agent/internal/setup"
-	"github.com/gossip/gossip/agent/invitation"
+	"github.com/gossip/gossip/agent/x/invitation"
 )
 
 // Invited hosts get their files from the code of gossip init and gossip join, as with -no-start.

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent/internal/simulation/simnet"
-	"github.com/gossip/gossip/agent/invitation"
+	"github.com/gossip/gossip/agent/x/invitation"
 )
 
 // rereadInterval is how often an agent is read without a new revision, including its metrics.

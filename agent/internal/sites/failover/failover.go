@@ -11,10 +11,10 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
-	"github.com/gossip/gossip/agent/format"
 	"github.com/gossip/gossip/agent/internal/config"
 	"github.com/gossip/gossip/agent/internal/entries/kv"
 	"github.com/gossip/gossip/agent/internal/registry/definition"
+	"github.com/gossip/gossip/agent/x/format"
 )
 
 // Limits of a rule.

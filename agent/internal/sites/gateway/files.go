@@ -7,7 +7,7 @@ import (
 
 	"github.com/gossip/gossip/agent/client"
 	"github.com/gossip/gossip/agent/internal/config"
-	"github.com/gossip/gossip/agent/textfile"
+	"github.com/gossip/gossip/agent/x/textfile"
 )
 
 // CheckFiles returns an error for each site whose token or certificates cannot be used. An agent starts

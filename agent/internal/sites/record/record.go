@@ -16,10 +16,10 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
-	"github.com/gossip/gossip/agent/format"
 	"github.com/gossip/gossip/agent/internal/entries/kv"
 	"github.com/gossip/gossip/agent/internal/registry/definition"
 	"github.com/gossip/gossip/agent/internal/view"
+	"github.com/gossip/gossip/agent/x/format"
 )
 
 const (

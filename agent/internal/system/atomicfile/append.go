@@ -5,7 +5,7 @@ import (
 	"io/fs"
 	"os"
 
-	"github.com/gossip/gossip/agent/safefile"
+	"github.com/gossip/gossip/agent/x/safefile"
 )
 
 // Append adds data to a file, which it creates if needed. With durable, the whole file survives a

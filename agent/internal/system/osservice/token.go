@@ -9,7 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/gossip/gossip/agent/safefile"
+	"github.com/gossip/gossip/agent/x/safefile"
 )
 
 // Only on Linux can the agent find the user of a connection. Elsewhere, a client shows that it is an

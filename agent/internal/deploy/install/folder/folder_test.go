@@ -13,7 +13,7 @@ import (
 
 	"github.com/gossip/gossip/agent/agenttest/crash"
 	"github.com/gossip/gossip/agent/internal/deploy/bundle"
-	"github.com/gossip/gossip/agent/safefile"
+	"github.com/gossip/gossip/agent/x/safefile"
 )
 
 func must(t *testing.T, err error) {

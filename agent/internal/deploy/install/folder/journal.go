@@ -9,8 +9,8 @@ import (
 	"os"
 	"slices"
 
-	"github.com/gossip/gossip/agent/format"
-	"github.com/gossip/gossip/agent/safefile"
+	"github.com/gossip/gossip/agent/x/format"
+	"github.com/gossip/gossip/agent/x/safefile"
 )
 
 const (

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/gossip/gossip/agent/safefile"
+	"github.com/gossip/gossip/agent/x/safefile"
 )
 
 // tempName matches no pattern such as conf.d/*. It is fixed, so that the next attempt finds a leftover.

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
-	"github.com/gossip/gossip/agent/gate"
+	"github.com/gossip/gossip/agent/x/gate"
 )
 
 // Host is what a member knows about itself.

@@ -19,10 +19,10 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
-	"github.com/gossip/gossip/agent/gate"
 	"github.com/gossip/gossip/agent/internal/deploy/rollout/force"
 	"github.com/gossip/gossip/agent/internal/deploy/rollout/kind"
 	"github.com/gossip/gossip/agent/service"
+	"github.com/gossip/gossip/agent/x/gate"
 )
 
 // Plan is the part of a rollout that never changes.

@@ -16,7 +16,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/keyfile"
 	"github.com/gossip/gossip/agent/internal/simulation/clustertest"
 	"github.com/gossip/gossip/agent/internal/simulation/inmemory"
-	"github.com/gossip/gossip/agent/invitation"
+	"github.com/gossip/gossip/agent/x/invitation"
 )
 
 func TestFounderStartsAloneOnlyWithItsData(t *testing.T) {

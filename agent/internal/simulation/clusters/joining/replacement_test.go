@@ -14,7 +14,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/simulation/harness"
 	"github.com/gossip/gossip/agent/internal/simulation/inmemory"
 	"github.com/gossip/gossip/agent/internal/view"
-	"github.com/gossip/gossip/agent/invitation"
+	"github.com/gossip/gossip/agent/x/invitation"
 )
 
 // Host 3 replaces host 0.

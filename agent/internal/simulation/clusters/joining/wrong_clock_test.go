@@ -12,7 +12,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/host"
 	"github.com/gossip/gossip/agent/internal/simulation/clustertest"
 	"github.com/gossip/gossip/agent/internal/simulation/inmemory"
-	"github.com/gossip/gossip/agent/invitation"
+	"github.com/gossip/gossip/agent/x/invitation"
 )
 
 const wrongDays = 400

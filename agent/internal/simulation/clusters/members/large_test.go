@@ -32,8 +32,8 @@ import (
 	"github.com/gossip/gossip/agent/internal/simulation/inmemory"
 	"github.com/gossip/gossip/agent/internal/simulation/simnet"
 	"github.com/gossip/gossip/agent/internal/view"
-	"github.com/gossip/gossip/agent/invitation"
 	"github.com/gossip/gossip/agent/service"
+	"github.com/gossip/gossip/agent/x/invitation"
 )
 
 var largeAgents = flag.Int("large-agents", 0, "run TestLargeCluster with this number of agents")

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/gossip/gossip/agent/flags"
+	"github.com/gossip/gossip/agent/x/flags"
 )
 
 func set() (fs *flag.FlagSet, name *string, wait *bool) {

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent/internal/simulation/harness"
-	"github.com/gossip/gossip/agent/subprocess"
+	"github.com/gossip/gossip/agent/x/subprocess"
 )
 
 func start(ctx context.Context, t *testing.T, script string, input []byte) *subprocess.Process {

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/gossip/gossip/agent/guard"
+	"github.com/gossip/gossip/agent/x/guard"
 )
 
 func TestWindow(t *testing.T) {

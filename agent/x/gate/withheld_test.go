@@ -3,8 +3,8 @@ package gate_test
 import (
 	"testing"
 
-	"github.com/gossip/gossip/agent/gate"
 	"github.com/gossip/gossip/agent/service"
+	"github.com/gossip/gossip/agent/x/gate"
 )
 
 func TestOperatorRetiresOneInstance(t *testing.T) {

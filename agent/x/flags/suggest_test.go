@@ -3,7 +3,7 @@ package flags_test
 import (
 	"testing"
 
-	"github.com/gossip/gossip/agent/flags"
+	"github.com/gossip/gossip/agent/x/flags"
 )
 
 func TestSuggest(t *testing.T) {

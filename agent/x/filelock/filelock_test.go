@@ -9,8 +9,8 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/gossip/gossip/agent/filelock"
 	"github.com/gossip/gossip/agent/internal/system/wine"
+	"github.com/gossip/gossip/agent/x/filelock"
 )
 
 func TestOneOwner(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent/internal/system/wine"
-	"github.com/gossip/gossip/agent/safefile"
+	"github.com/gossip/gossip/agent/x/safefile"
 )
 
 func TestWrite(t *testing.T) {

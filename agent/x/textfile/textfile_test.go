@@ -12,7 +12,7 @@ import (
 	"testing/iotest"
 	"unicode/utf16"
 
-	"github.com/gossip/gossip/agent/textfile"
+	"github.com/gossip/gossip/agent/x/textfile"
 )
 
 func inUTF16(order binary.AppendByteOrder, text string) string {

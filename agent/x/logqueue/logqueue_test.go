@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/gossip/gossip/agent/logqueue"
+	"github.com/gossip/gossip/agent/x/logqueue"
 )
 
 // output is a writer that can be made to fail or block.

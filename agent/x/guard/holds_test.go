@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/gossip/gossip/agent/guard"
+	"github.com/gossip/gossip/agent/x/guard"
 )
 
 func TestHolds(t *testing.T) {

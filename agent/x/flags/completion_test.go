@@ -9,7 +9,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/gossip/gossip/agent/flags"
+	"github.com/gossip/gossip/agent/x/flags"
 )
 
 func completeLine(t *testing.T, line, tail string, names ...string) string {
