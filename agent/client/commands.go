@@ -8,6 +8,7 @@ import (
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/system/pipeline"
+	"github.com/gossip/gossip/agent/x/agentstatus"
 )
 
 // call sends a request and returns the response. If the agent returns an error and a response,
@@ -217,22 +218,15 @@ func (c *Client) Reload(ctx context.Context, req api.ReloadRequest) (api.ReloadR
 // agent cannot name members that lack a key or do not answer: KeyRisk.Member is then a number, such
 // as "2 of 5 members".
 func (c *Client) CheckKey(ctx context.Context, command, key string) ([]api.KeyRisk, error) {
-	stats, err := c.Stats(ctx)
+	status, err := agentstatus.Read(ctx, c)
 	if err != nil {
 		return nil, err
 	}
-	if !checksKeys(stats) {
+	if !status.Gossip { // a trial would close the connection of a Serf agent
 		return c.checkKeyByCounts(ctx, command, key)
 	}
 	resp, err := call[api.CheckKeyResponse](ctx, c, api.CommandCheckKey, api.CheckKeyRequest{Command: command, Key: key})
 	return resp.Risks, err
-}
-
-// checksKeys reports whether an agent has api.CommandCheckKey. A trial would close the connection
-// of a Serf agent, which also lacks the section "kv".
-func checksKeys(stats api.Stats) bool {
-	_, ok := stats["kv"]
-	return ok
 }
 
 // checkKeyByCounts returns the risks that a command to install, use or remove key locks members

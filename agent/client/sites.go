@@ -6,6 +6,7 @@ import (
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/frame"
+	"github.com/gossip/gossip/agent/x/agentstatus"
 )
 
 // Sites lists the other sites.
@@ -80,8 +81,8 @@ func (c *Client) siteMembers(ctx context.Context, req api.MembersFilteredRequest
 // requireSites returns an error if the agent runs Serf, which would answer a request about another
 // site with its own members.
 func (c *Client) requireSites(ctx context.Context) error {
-	stats, err := c.Stats(ctx)
-	if err == nil && stats["gossip"][api.StatSites] == "" {
+	status, err := agentstatus.Read(ctx, c)
+	if err == nil && status.Datacenter == "" {
 		err = fmt.Errorf("%w: it runs Serf", ErrUnsupported)
 	}
 	return err

@@ -13,6 +13,7 @@ import (
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/service"
+	"github.com/gossip/gossip/agent/x/agentstatus"
 )
 
 // The defaults of WatcherConfig.
@@ -196,14 +197,14 @@ func (w *Watcher) follow(ctx context.Context) (listed bool, err error) {
 	defer func() { _ = c.Close() }() // it never fails
 
 	// If the agent refuses the statistics, it is treated as one without api.CommandWatch.
-	stats, err := c.Stats(ctx)
+	status, err := agentstatus.Read(ctx, c)
 	var refusal *RemoteError
 	if err != nil && !errors.As(err, &refusal) {
 		return false, err
 	}
 
-	from := origin{node: stats["agent"]["name"], datacenter: stats["gossip"][api.StatSites]}
-	if stats["gossip"][api.StatWatch] == "" {
+	from := origin{node: status.Name, datacenter: status.Datacenter}
+	if !status.SupportsWatch {
 		return w.followLists(ctx, c, from)
 	}
 	return w.followChanges(ctx, c, from)

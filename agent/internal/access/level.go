@@ -48,10 +48,6 @@ func ParseLevel(name string) (Level, error) {
 // the values of entries, without events, and without the right to register a load balancer.
 const Discover = "discover"
 
-// StatLevel is a key in the section "gossip" of the statistics. It is Discover for such a caller, and
-// otherwise absent. A client can then omit the requests that the agent would refuse and log.
-const StatLevel = "client_level"
-
 // ParseDefault reads a value of default_level.
 func ParseDefault(name string) (level Level, discoverOnly bool, err error) {
 	if name == Discover {

@@ -11,6 +11,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/backend/problems"
 	"github.com/gossip/gossip/agent/internal/view"
 	"github.com/gossip/gossip/agent/service"
+	"github.com/gossip/gossip/agent/x/agentstatus"
 )
 
 // Attention has the fields of the same names in the JSON of 'gossip status'.
@@ -22,11 +23,11 @@ type Attention struct {
 // Attention returns the problems that 'gossip status' shows to the caller. It does not try what the
 // caller may not read, because each refusal is logged.
 func (s Session) Attention(ctx context.Context) (Attention, error) {
-	var facts problems.Facts
-	var err error
-	if facts.Stats, err = s.Stats(); err != nil {
+	stats, err := s.Stats()
+	if err != nil {
 		return Attention{}, err
 	}
+	facts := problems.Facts{Status: agentstatus.Parse(stats)}
 
 	// Collect the slow facts in parallel. An error leaves a gap, but does not end the report.
 	var errOwn, errStores, errSites, errDeploys, errFailover error

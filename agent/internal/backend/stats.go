@@ -9,6 +9,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/access"
 	"github.com/gossip/gossip/agent/internal/event/handler"
 	"github.com/gossip/gossip/agent/internal/view"
+	"github.com/gossip/gossip/agent/x/agentstatus"
 )
 
 // stats returns the statistics of the agent by section and key: those of Serf (Serf reference 4.6),
@@ -78,7 +79,7 @@ func (s Session) visibleStats(stats api.Stats) api.Stats {
 		clear(stats["event_handlers"]) // has the names of all events
 	}
 	if s.caller.DiscoverOnly {
-		stats["gossip"][access.StatLevel] = access.Discover
+		stats["gossip"][agentstatus.StatLevel] = access.Discover
 	}
 	if !s.sees(access.Handlers, "") {
 		for event := range stats["event_handlers"] {

@@ -15,6 +15,7 @@ import (
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/client"
 	"github.com/gossip/gossip/agent/internal/cli/output"
+	"github.com/gossip/gossip/agent/x/agentstatus"
 	"github.com/gossip/gossip/agent/x/textfile"
 )
 
@@ -247,8 +248,8 @@ func WithAuthHint(err error, cfg client.Config) error {
 
 // NoteScope prints a note if a list lacks the "services" or "keys" outside the scope of the token.
 func (c *Env) NoteScope(ctx context.Context, cl *client.Client, kind string) {
-	stats, _ := cl.Stats(ctx) // the request of the command reports a failure
-	if names := stats[api.StatsScope][kind]; names != "" {
+	status, _ := agentstatus.Read(ctx, cl) // the request of the command reports a failure
+	if names := status.Scope[kind]; names != "" {
 		c.Notef("the token may read only these %s: %s", kind, output.Clean(names))
 	}
 }

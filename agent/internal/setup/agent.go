@@ -11,6 +11,7 @@ import (
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/client"
 	"github.com/gossip/gossip/agent/internal/system/life"
+	"github.com/gossip/gossip/agent/x/agentstatus"
 	"github.com/gossip/gossip/agent/x/invitation"
 )
 
@@ -39,10 +40,10 @@ func withAgent(ctx context.Context, cfg client.Config, ask func(context.Context,
 // askAgent returns the status of the agent. An agent that answers, but is not ready, gives both its
 // status and an error with the reasons.
 func askAgent(ctx context.Context, cfg client.Config) (s status, err error) {
-	var stats api.Stats
+	var agent agentstatus.Status
 	var members []api.Member
 	err = withAgent(ctx, cfg, func(ctx context.Context, cl *client.Client) (err error) {
-		if stats, err = cl.Stats(ctx); err != nil {
+		if agent, err = agentstatus.Read(ctx, cl); err != nil {
 			return err
 		}
 		members, err = cl.Members(ctx)
@@ -58,11 +59,10 @@ func askAgent(ctx context.Context, cfg client.Config) (s status, err error) {
 		}
 	}
 
-	waits := stats[api.StatsWaits]
-	s.ready = stats["view"][api.StatReady] != "false"
-	s.unfounded = waits["founding"] != ""
+	s.ready = agent.Ready
+	s.unfounded = agent.Waits[agentstatus.WaitFounding] != ""
 	if !s.ready {
-		reasons := slices.Compact(slices.Sorted(maps.Values(waits)))
+		reasons := slices.Compact(slices.Sorted(maps.Values(agent.Waits)))
 		return s, fmt.Errorf("it is not ready: %s", strings.Join(reasons, "; "))
 	}
 	return s, nil

@@ -11,6 +11,7 @@ import (
 	checks "github.com/gossip/gossip/agent/internal/registry/check"
 	"github.com/gossip/gossip/agent/internal/system/life"
 	svc "github.com/gossip/gossip/agent/service"
+	"github.com/gossip/gossip/agent/x/agentstatus"
 )
 
 // LocalAgent is the agent of this host. Its Client is nil if it does not run.
@@ -53,7 +54,7 @@ func (s *ServiceRun) disconnect() {
 
 // read fills in the name and the address of the agent, and the instances of a service.
 func (a *LocalAgent) read(ctx context.Context, name string) error {
-	stats, err := a.Stats(ctx)
+	status, err := agentstatus.Read(ctx, a)
 	if err != nil {
 		return err
 	}
@@ -63,7 +64,7 @@ func (a *LocalAgent) read(ctx context.Context, name string) error {
 	}
 
 	for _, m := range members {
-		if m.Name == stats["agent"]["name"] {
+		if m.Name == status.Name {
 			a.Name = m.Name
 			a.address = m.Addr.String()
 		}

@@ -3,6 +3,8 @@ package view
 import (
 	"cmp"
 	"strings"
+
+	"github.com/gossip/gossip/agent/x/agentstatus"
 )
 
 // Wait is something that an agent needs before it is ready.
@@ -36,11 +38,11 @@ var waitTable = [waitCount]struct {
 	name   string
 	effect effect
 }{
-	WaitAcceptance:   {"acceptance", unsynced},
+	WaitAcceptance:   {agentstatus.WaitAcceptance, unsynced},
 	WaitSeeds:        {"seeds", unsynced},
 	WaitSavedMembers: {"saved-members", unsynced},
 	WaitClock:        {"clock", unsynced},
-	WaitFounding:     {"founding", unsynced},
+	WaitFounding:     {agentstatus.WaitFounding, unsynced},
 	WaitEntries:      {"entries", unsynced},
 	WaitMajority:     {"majority", isolated},
 	WaitComparison:   {"comparison", isolated},

@@ -73,7 +73,7 @@ func TestProviderIsAClient(t *testing.T) {
 func TestImportsFromAgent(t *testing.T) {
 	t.Parallel()
 	allowed := []string{
-		agent + "/api", agent + "/client", agent + "/service",
+		agent + "/api", agent + "/x/agentstatus", agent + "/client", agent + "/service",
 		agent + "/x/buildinfo", agent + "/x/format", agent + "/x/gate", agent + "/x/guard",
 		agent + "/x/invitation", agent + "/x/safefile", agent + "/x/textfile",
 	}

@@ -57,7 +57,7 @@ func (m *eventActionModel) invoke(ctx context.Context, sh *shared, progress func
 		wait = &receiptsModel{Timeout: m.WaitTimeout}
 	}
 	timeout := objectDuration(m.Timeouts, "invoke", defaultEventTimeout)
-	if err := sh.admitWithin(ctx, timeout+wait.limit(), session.NeedMembers); err != nil {
+	if err := sh.admitWithin(ctx, timeout+wait.limit(), session.RequireMembers); err != nil {
 		addError(diags, fmt.Sprintf("The event %q could not be fired", event.Name), err)
 		return
 	}

@@ -48,7 +48,7 @@ func (m *forceLeaveModel) invoke(ctx context.Context, sh *shared, _ func(string)
 	defer cancel()
 	name := m.Name.ValueString()
 	var before membership.View
-	_, err := sh.agent.AwaitSynced(ctx, session.NeedMembers)
+	_, err := sh.agent.AwaitSynced(ctx, session.RequireMembers)
 	if err == nil {
 		before, err = sh.agent.View(ctx)
 	}

@@ -30,7 +30,7 @@ func newQueryAction() action.Action {
 func (m *queryActionModel) invoke(ctx context.Context, sh *shared, progress func(string), diags *diag.Diagnostics) {
 	ctx, cancel := operation(ctx, objectDuration(m.Timeouts, "invoke", m.defaultTimeout()))
 	defer cancel()
-	if err := sh.admit(ctx, session.NeedMembers); err != nil {
+	if err := sh.admit(ctx, session.RequireMembers); err != nil {
 		addError(diags, fmt.Sprintf("The query %q failed", m.Name.ValueString()), err)
 		return
 	}

@@ -16,27 +16,27 @@ import (
 // admit waits until the agent has reached its cluster, and refuses a change that needs a join which has
 // not ended. Call it only before the first change: a later wait would hide that the change has missed
 // the cluster.
-func (sh *shared) admit(ctx context.Context, need session.Need) error {
-	lone, err := sh.agent.AwaitSynced(ctx, need)
+func (sh *shared) admit(ctx context.Context, required session.Requirement) error {
+	lone, err := sh.agent.AwaitSynced(ctx, required)
 	switch {
-	case err != nil, need == session.NeedKeyring:
+	case err != nil, required == session.RequireKeyring:
 		return err
-	case need == session.NeedMembers:
+	case required == session.RequireMembers:
 		return sh.order.mayStart()
 	}
 	return sh.order.mayWrite(lone)
 }
 
 // admitWithin is admit for a change whose steps have their own timeouts.
-func (sh *shared) admitWithin(ctx context.Context, timeout time.Duration, need session.Need) error {
+func (sh *shared) admitWithin(ctx context.Context, timeout time.Duration, required session.Requirement) error {
 	ctx, cancel := operation(ctx, timeout)
 	defer cancel()
-	return sh.admit(ctx, need)
+	return sh.admit(ctx, required)
 }
 
 // admitRead is admit for a data source.
-func (sh *shared) admitRead(ctx context.Context, need session.Need) error {
-	lone, err := sh.agent.AwaitSynced(ctx, need)
+func (sh *shared) admitRead(ctx context.Context, required session.Requirement) error {
+	lone, err := sh.agent.AwaitSynced(ctx, required)
 	if err != nil {
 		return err
 	}
@@ -56,6 +56,6 @@ func (sh *shared) checkRead(view membership.View, err error) error {
 // admitDestroy only waits, for a deletion in the store: Terraform never orders a destroy after a join.
 // Other destroys do not wait, because the other members may be gone for good.
 func (sh *shared) admitDestroy(ctx context.Context) error {
-	_, err := sh.agent.AwaitSynced(ctx, session.NeedEntries)
+	_, err := sh.agent.AwaitSynced(ctx, session.RequireEntries)
 	return err
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/hashicorp/terraform-plugin-framework/resource/schema"
 	"github.com/hashicorp/terraform-plugin-framework/types"
 
-	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/x/agentstatus"
 	"github.com/gossip/gossip/terraform-provider/internal/membership"
 )
 
@@ -77,7 +77,7 @@ func newAgentDataSource() datasource.DataSource {
 
 // fetch reads the statistics of the agent, and its own entry in the member list.
 func (m *agentModel) fetch(ctx context.Context, sh *shared, diags *diag.Diagnostics) {
-	stats, view, err := sh.agent.Stats(ctx)
+	status, view, err := sh.agent.Status(ctx)
 	if err != nil {
 		addError(diags, "The agent could not be read", err)
 		return
@@ -91,11 +91,11 @@ func (m *agentModel) fetch(ctx context.Context, sh *shared, diags *diag.Diagnost
 	}
 
 	warnOfScope(diags, view)
-	m.setResults(stats, view, self)
+	m.setResults(status, view, self)
 }
 
 // setResults sets the computed attributes.
-func (m *agentModel) setResults(stats api.Stats, view membership.View, self membership.Member) {
+func (m *agentModel) setResults(status agentstatus.Status, view membership.View, self membership.Member) {
 	m.Name = types.StringValue(self.Name)
 	m.Address = types.StringValue(self.Endpoint.Addr().String())
 	m.Port = types.Int64Value(int64(self.Endpoint.Port()))
@@ -105,14 +105,14 @@ func (m *agentModel) setResults(stats api.Stats, view membership.View, self memb
 	m.Protocol = types.Int64Value(self.Protocol)
 	m.Services = serviceNames(self)
 
-	m.Encrypted = types.BoolValue(stats["serf"]["encrypted"] == "true")
-	m.Isolated = types.BoolValue(view.Isolated() || stats["view"]["isolated"] == "true")
+	m.Encrypted = types.BoolValue(status.Encrypted)
+	m.Isolated = types.BoolValue(view.Isolated() || status.Isolated)
 	m.Doubt = types.StringValue(view.Distrust)
-	m.Version = types.StringValue(stats["gossip"]["version"])
-	m.Cluster = types.StringValue(stats["gossip"]["cluster"])
+	m.Version = types.StringValue(status.Version)
+	m.Cluster = types.StringValue(status.Cluster)
 
 	m.Features = []string{}
-	if _, isGossip := stats["gossip"]; isGossip {
+	if status.Gossip {
 		m.Features = []string{"confidence", "entries", "primary_keys", "receipts", "rollouts", "sites"}
 	}
 	m.Datacenter = types.StringValue(view.Datacenter)
@@ -122,7 +122,7 @@ func (m *agentModel) setResults(stats api.Stats, view membership.View, self memb
 	if !m.IncludeStats.ValueBool() {
 		return
 	}
-	for section, values := range stats {
+	for section, values := range status.Raw {
 		for key, value := range values {
 			m.Stats[section+"."+key] = value
 		}

@@ -61,7 +61,7 @@ func newCoordinatesDataSource() datasource.DataSource {
 // fetch estimates the round-trip time from one node, by default the agent, to each of the nodes, by
 // default all alive members.
 func (m *coordinatesModel) fetch(ctx context.Context, sh *shared, diags *diag.Diagnostics) {
-	if err := sh.admitRead(ctx, session.NeedMembers); err != nil {
+	if err := sh.admitRead(ctx, session.RequireMembers); err != nil {
 		addError(diags, "The coordinates could not be read", err)
 		return
 	}

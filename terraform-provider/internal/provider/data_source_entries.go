@@ -51,7 +51,7 @@ func newEntriesDataSource() datasource.DataSource {
 // fetch reads the entries with the prefix. It applies guard, because an isolated agent may lack
 // entries.
 func (m *entriesModel) fetch(ctx context.Context, sh *shared, diags *diag.Diagnostics) {
-	if err := sh.admitRead(ctx, session.NeedEntries); err != nil {
+	if err := sh.admitRead(ctx, session.RequireEntries); err != nil {
 		addError(diags, "The entries could not be read", err)
 		return
 	}

@@ -51,7 +51,7 @@ func newKeyringDataSource() datasource.DataSource {
 // fetch reads the fingerprints of the keys. They are consistent if all nodes have all keys, and at
 // most one primary key is reported.
 func (m *keyringModel) fetch(ctx context.Context, sh *shared, diags *diag.Diagnostics) {
-	if err := sh.admit(ctx, session.NeedKeyring); err != nil {
+	if err := sh.admit(ctx, session.RequireKeyring); err != nil {
 		addError(diags, "The keys could not be read", err)
 		return
 	}

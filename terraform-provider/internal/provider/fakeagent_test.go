@@ -445,7 +445,7 @@ func (a *fakeAgent) stats() api.Stats {
 	if a.ours {
 		stats["gossip"] = map[string]string{"version": "1.2.3", "cluster": "prod"}
 		stats["kv"] = map[string]string{"store_id": cmp.Or(a.store, fakeStore)}
-		stats["view"] = map[string]string{"last_contact": "1m30s ago"}
+		stats["view"] = map[string]string{"synced": "true", "last_contact": "1m30s ago"}
 	}
 	for section, values := range a.moreStats {
 		if stats[section] == nil {

@@ -264,7 +264,7 @@ func (r *entryResource) apply(
 		return
 	}
 
-	if err := r.admitWithin(ctx, timeout, session.NeedEntries); err != nil {
+	if err := r.admitWithin(ctx, timeout, session.RequireEntries); err != nil {
 		addError(diags, "The entry could not be written", err)
 		return
 	}

@@ -195,7 +195,7 @@ func (r *eventResource) Create(ctx context.Context, req resource.CreateRequest, 
 	if gate != nil {
 		patience += duration(gate.Timeout, defaultGateTimeout)
 	}
-	if err := r.admitWithin(ctx, patience, session.NeedMembers); err != nil {
+	if err := r.admitWithin(ctx, patience, session.RequireMembers); err != nil {
 		addError(&resp.Diagnostics, fmt.Sprintf("The event %q could not be fired", event.Name), err)
 		return
 	}

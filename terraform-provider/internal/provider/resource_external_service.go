@@ -185,7 +185,7 @@ func (r *externalServiceResource) register(
 
 	ctx, cancel := operation(ctx, objectDuration(plan.Timeouts, operationName, defaultExternalTimeout))
 	defer cancel()
-	if err := r.admit(ctx, session.NeedEntries); err != nil {
+	if err := r.admit(ctx, session.RequireEntries); err != nil {
 		addError(diags, "The external service could not be registered", err)
 		return
 	}

@@ -223,7 +223,7 @@ func (r *keyResource) Create(ctx context.Context, req resource.CreateRequest, re
 
 	ctx, cancel := operation(ctx, objectDuration(plan.Timeouts, "create", defaultKeyTimeout))
 	defer cancel()
-	if err := r.admit(ctx, session.NeedKeyring); err != nil {
+	if err := r.admit(ctx, session.RequireKeyring); err != nil {
 		addError(&resp.Diagnostics, "The key could not be installed on all nodes", err)
 		return
 	}
@@ -378,7 +378,7 @@ func (r *keyResource) Update(ctx context.Context, req resource.UpdateRequest, re
 	if renew || repair {
 		ctx, cancel := operation(ctx, objectDuration(plan.Timeouts, "update", defaultKeyTimeout))
 		defer cancel()
-		if err := r.admit(ctx, session.NeedKeyring); err != nil {
+		if err := r.admit(ctx, session.RequireKeyring); err != nil {
 			addError(&resp.Diagnostics, "The key could not be installed on all nodes", err)
 			return
 		}

@@ -96,7 +96,7 @@ func (r *primaryKeyResource) use(
 
 	ctx, cancel := operation(ctx, objectDuration(plan.Timeouts, operationName, defaultKeyTimeout))
 	defer cancel()
-	if err := r.admit(ctx, session.NeedKeyring); err != nil {
+	if err := r.admit(ctx, session.RequireKeyring); err != nil {
 		addError(diags, "The primary key could not be set on all nodes", err)
 		return
 	}

@@ -78,7 +78,7 @@ func (r *queryResource) Create(ctx context.Context, req resource.CreateRequest, 
 	query.RelayFactor = uint8(plan.RelayFactor.ValueInt64()) //nolint:gosec // a validator limits it
 	ctx, cancel := operation(ctx, objectDuration(plan.Timeouts, "create", plan.defaultTimeout()))
 	defer cancel()
-	if err := r.admit(ctx, session.NeedMembers); err != nil {
+	if err := r.admit(ctx, session.RequireMembers); err != nil {
 		addError(&resp.Diagnostics, fmt.Sprintf("The query %q failed", query.Name), err)
 		return
 	}

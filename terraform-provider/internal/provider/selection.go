@@ -159,7 +159,7 @@ func awaitMembers(ctx context.Context, agent *session.Agent, guard membership.Gu
 	if !guard.RefuseIsolated || !session.MayWait(ctx) {
 		return nil
 	}
-	_, err := agent.AwaitSynced(ctx, session.NeedEntries)
+	_, err := agent.AwaitSynced(ctx, session.RequireEntries)
 	return err
 }
 

@@ -5,6 +5,7 @@ import (
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/client"
+	"github.com/gossip/gossip/agent/x/agentstatus"
 )
 
 // ForceLeave marks a failed member as left. With prune, all members forget it immediately. An
@@ -19,11 +20,11 @@ func (a *Agent) ForceLeave(ctx context.Context, node string, prune bool) error {
 // the agent.
 func (a *Agent) Coordinates(ctx context.Context, nodes []string) (self string, found map[string]api.Coordinate, err error) {
 	err = a.read(ctx, "read network coordinates", func(ctx context.Context, c *client.Client) error {
-		stats, err := c.Stats(ctx)
+		status, err := agentstatus.Read(ctx, c)
 		if err != nil {
 			return err
 		}
-		self = stats["agent"]["name"]
+		self = status.Name
 
 		found, err = c.Coordinates(ctx, append([]string{self}, nodes...))
 		return err

@@ -39,7 +39,7 @@ func (a *Agent) Deploy(
 	ctx context.Context, req DeployRequest, plannedFiles string, check func(_ api.DeployStatus, lone bool) error,
 ) (DeployResult, error) {
 	// Wait for the agent, whose host may still be booting. This also chooses its address.
-	if _, err := a.AwaitSynced(ctx, NeedEntries); err != nil {
+	if _, err := a.AwaitSynced(ctx, RequireEntries); err != nil {
 		return DeployResult{}, err
 	}
 
@@ -58,7 +58,7 @@ func (a *Agent) Deploy(
 
 	// Read both only now, and the status last: meanwhile, the agent may have joined a cluster with
 	// another release, or others may have deployed.
-	lone, err := a.AwaitSynced(ctx, NeedEntries)
+	lone, err := a.AwaitSynced(ctx, RequireEntries)
 	if err != nil {
 		return DeployResult{}, err
 	}

@@ -100,7 +100,7 @@ func (e *Error) Hint() string {
 		exists  *ExternalExistsError
 		tags    *tagowner.ConflictError
 		waiting notSyncedError
-		early   earlyRefusalError
+		early   refusedBeforeSyncError
 	)
 	tlsFailed, _ := isTLS(e.Err)
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/client"
+	"github.com/gossip/gossip/agent/x/agentstatus"
 	"github.com/gossip/gossip/terraform-provider/internal/membership"
 )
 
@@ -22,7 +23,7 @@ var ErrUnsupported = client.ErrUnsupported
 func (a *Agent) Fire(
 	ctx context.Context, event api.EventReceiptsRequest,
 ) (node string, receipts api.EventReceiptsResponse, err error) {
-	node, err = a.fire(ctx, event.Wait, func(ctx context.Context, c *client.Client, _ api.Stats) (err error) {
+	node, err = a.fire(ctx, event.Wait, func(ctx context.Context, c *client.Client, _ agentstatus.Status) (err error) {
 		receipts, err = c.EventReceipts(ctx, event)
 		return err
 	})
@@ -42,9 +43,8 @@ func (a *Agent) FireAnyway(
 	ctx context.Context, event api.EventReceiptsRequest,
 ) (node string, receipts api.EventReceiptsResponse, err error) {
 	unconfirmed := false
-	node, err = a.fire(ctx, event.Wait, func(ctx context.Context, c *client.Client, stats api.Stats) (err error) {
-		isSerf := stats["gossip"] == nil
-		if isSerf || event.Wait == 0 {
+	node, err = a.fire(ctx, event.Wait, func(ctx context.Context, c *client.Client, status agentstatus.Status) (err error) {
+		if !status.Gossip || event.Wait == 0 {
 			if receipts.Down, err = failedMembers(ctx, c); err != nil {
 				return notSentError{err}
 			}
@@ -53,7 +53,7 @@ func (a *Agent) FireAnyway(
 
 		// An agent that is not synced would hold the event back for the whole wait. A later block of
 		// the plan may be what it waits for.
-		if unconfirmed = checkSynced(stats) != nil; unconfirmed {
+		if unconfirmed = !status.Synced; unconfirmed {
 			return c.UserEvent(ctx, event.Name, event.Payload, event.Coalesce)
 		}
 
@@ -87,17 +87,17 @@ func failedMembers(ctx context.Context, c *client.Client) (names []string, err e
 
 // fire calls send at most once, and returns the node name of the agent.
 func (a *Agent) fire(
-	ctx context.Context, wait time.Duration, send func(context.Context, *client.Client, api.Stats) error,
+	ctx context.Context, wait time.Duration, send func(context.Context, *client.Client, agentstatus.Status) error,
 ) (node string, err error) {
 	err = a.write(ctx, "fire the event", func(ctx context.Context, c *client.Client) error {
 		ctx, cancel := context.WithTimeout(ctx, a.cfg.Timeout+wait)
 		defer cancel()
-		stats, err := c.Stats(ctx)
+		status, err := agentstatus.Read(ctx, c)
 		if err != nil {
 			return notSentError{err}
 		}
-		node = stats["agent"]["name"]
-		return send(ctx, c, stats)
+		node = status.Name
+		return send(ctx, c, status)
 	})
 	return node, err
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/client"
+	"github.com/gossip/gossip/agent/x/agentstatus"
 	"github.com/gossip/gossip/terraform-provider/internal/poll"
 )
 
@@ -20,11 +21,11 @@ const readyPoll = 200 * time.Millisecond
 // behind a tunnel that accepts connections before the agent does.
 func (a *Agent) Found(ctx context.Context, cluster, store string) (founded bool, err error) {
 	err = a.await(ctx, "found the cluster", cluster, func(ctx context.Context, c *client.Client) error {
-		stats, err := c.Stats(ctx)
+		status, err := agentstatus.Read(ctx, c)
 		if err != nil {
 			return err
 		}
-		if got := stats["kv"]["store_id"]; got != store {
+		if got := status.Store.ID; got != store {
 			return finalError{fmt.Errorf("the agent has the store %q, so it was not started with this invitation, which has %q; "+
 				"for a cluster that runs already, import the output of `gossip invite`", got, store)}
 		}
@@ -59,11 +60,11 @@ func (a *Agent) await(ctx context.Context, op, cluster string, fn func(context.C
 func (a *Agent) tryInCluster(ctx context.Context, op, cluster string, fn func(context.Context, *client.Client) error) error {
 	neverRetry := func(*Error) bool { return false }
 	return a.run(ctx, op, func(ctx context.Context, c *client.Client) error {
-		stats, err := c.Stats(ctx)
+		status, err := agentstatus.Read(ctx, c)
 		if err != nil {
 			return err
 		}
-		if got := stats["gossip"]["cluster"]; got != cluster {
+		if got := status.Cluster; got != cluster {
 			return finalError{fmt.Errorf("the agent belongs to the cluster %q, but the invitation is for %q; "+
 				"check `address` in the provider block", got, cluster)}
 		}

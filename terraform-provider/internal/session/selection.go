@@ -3,10 +3,10 @@ package session
 import (
 	"context"
 	"regexp"
-	"strconv"
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/client"
+	"github.com/gossip/gossip/agent/x/agentstatus"
 	"github.com/gossip/gossip/terraform-provider/internal/membership"
 )
 
@@ -111,31 +111,23 @@ func (a *Agent) readSelection(
 // readOverview reads what a guard needs. The member list shows whether an agent is alone or isolated,
 // so it is left out only if the statistics show that neither is the case.
 func readOverview(ctx context.Context, c *client.Client) (membership.View, error) {
-	stats, err := c.Stats(ctx)
+	status, err := agentstatus.Read(ctx, c)
 	if err != nil {
 		return membership.View{}, err
 	}
-	if stats["gossip"][api.StatSites] == "" { // Serf
+	if status.Datacenter == "" { // Serf
 		members, confidence, err := c.View(ctx)
-		return newView(stats, members, confidence), err
+		return newView(status, members, confidence), err
 	}
 
 	req := api.MembersFilteredRequest{NoServices: true}
-	partial := seesLiveMember(stats)
+	counts := status.Members
+	partial := counts.Total-counts.Failed-counts.Left > 1 // the agent sees another live member
 	if partial {
 		req.Status = "-" // no member has this status
 	}
 	members, confidence, err := c.ViewFiltered(ctx, req)
-	view := newView(stats, members, confidence)
+	view := newView(status, members, confidence)
 	view.Partial = partial
 	return view, err
-}
-
-// seesLiveMember reports whether the agent knows another member that has neither failed nor left.
-func seesLiveMember(stats api.Stats) bool {
-	count := func(key string) int {
-		n, _ := strconv.Atoi(stats["serf"][key]) // 0 if unknown
-		return n
-	}
-	return count("members")-count("failed")-count("left") > 1
 }

@@ -22,6 +22,7 @@ import (
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/client"
+	"github.com/gossip/gossip/agent/x/agentstatus"
 	"github.com/gossip/gossip/terraform-provider/internal/membership"
 )
 
@@ -70,7 +71,7 @@ func Unknown() *Agent { return &Agent{unknown: true, tags: newTagRun()} }
 
 // View returns the member list of the agent, without the hosts of external services.
 func (a *Agent) View(ctx context.Context) (membership.View, error) {
-	_, view, err := a.Stats(ctx)
+	_, view, err := a.Status(ctx)
 	return view, err
 }
 
@@ -85,44 +86,43 @@ func (a *Agent) ViewOf(ctx context.Context, services ...string) (membership.View
 	})
 }
 
-// Stats returns the statistics and the member list of the agent.
-func (a *Agent) Stats(ctx context.Context) (api.Stats, membership.View, error) {
+// Status returns the status and the member list of the agent.
+func (a *Agent) Status(ctx context.Context) (agentstatus.Status, membership.View, error) {
 	var (
-		stats api.Stats
-		view  membership.View
+		status agentstatus.Status
+		view   membership.View
 	)
 	err := a.read(ctx, "list the members", func(ctx context.Context, c *client.Client) (err error) {
-		stats, view, err = a.readView(ctx, c)
+		status, view, err = a.readView(ctx, c)
 		return err
 	})
-	return stats, view, err
+	return status, view, err
 }
 
-// readView reads the statistics, which contain the name of the agent, and the members.
-func (a *Agent) readView(ctx context.Context, c *client.Client) (api.Stats, membership.View, error) {
+// readView reads the status, which contains the name of the agent, and the members.
+func (a *Agent) readView(ctx context.Context, c *client.Client) (agentstatus.Status, membership.View, error) {
 	ctx, cancel := context.WithTimeout(ctx, a.cfg.Timeout)
 	defer cancel()
-	stats, err := c.Stats(ctx)
+	status, err := agentstatus.Read(ctx, c)
 	if err != nil {
-		return nil, membership.View{}, err
+		return agentstatus.Status{}, membership.View{}, err
 	}
 
 	members, confidence, err := c.View(ctx)
 	if err != nil {
-		return nil, membership.View{}, err
+		return agentstatus.Status{}, membership.View{}, err
 	}
-	return stats, newView(stats, members, confidence), nil
+	return status, newView(status, members, confidence), nil
 }
 
 // newView combines the answers of an agent.
-func newView(stats api.Stats, members []api.Member, confidence *api.Confidence) membership.View {
-	view := membership.NewView(stats["agent"]["name"], members)
+func newView(status agentstatus.Status, members []api.Member, confidence *api.Confidence) membership.View {
+	view := membership.NewView(status.Name, members)
 	view.Distrust = confidence.Distrust()
-	view.Lone = isLone(stats) && len(view.Members) <= 1 // the members are newer than the statistics
-	view.Datacenter = stats["gossip"][api.StatSites]
-	view.Scope = stats[api.StatsScope]["services"]
-	lastContact := strings.TrimSuffix(stats["view"]["last_contact"], " ago")
-	view.SinceContact, _ = time.ParseDuration(lastContact) // 0 if unknown
+	view.Lone = status.Alone && len(view.Members) <= 1 // the members are newer than the status
+	view.Datacenter = status.Datacenter
+	view.Scope = status.Scope["services"]
+	view.SinceContact = status.SinceContact
 	return view
 }
 
@@ -367,7 +367,7 @@ func (a *Agent) once(ctx context.Context, fn func(context.Context, *client.Clien
 		}
 		if err == nil {
 			a.chooseAddr(addr)
-			err = a.markNotSynced(ctx, c, fn(ctx, c))
+			err = a.classifyRefusal(ctx, c, fn(ctx, c))
 		}
 		a.release(c, addr, err)
 		return addr, err
@@ -397,11 +397,11 @@ func (a *Agent) checkCluster(ctx context.Context, c *client.Client) error {
 	if a.cfg.Cluster == "" {
 		return nil
 	}
-	stats, err := c.Stats(ctx)
+	status, err := agentstatus.Read(ctx, c)
 	if err != nil {
 		return notSentError{err}
 	}
-	if got := stats["gossip"]["cluster"]; got != a.cfg.Cluster {
+	if got := status.Cluster; got != a.cfg.Cluster {
 		return notSentError{finalError{&WrongClusterError{Want: a.cfg.Cluster, Got: got}}}
 	}
 	return nil

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent/client"
+	"github.com/gossip/gossip/agent/x/agentstatus"
 	"github.com/gossip/gossip/terraform-provider/internal/poll"
 	"github.com/gossip/gossip/terraform-provider/internal/tagowner"
 )
@@ -122,8 +123,8 @@ func (a *Agent) Tags(ctx context.Context) (node string, tags map[string]string, 
 }
 
 func ownTags(ctx context.Context, c *client.Client) (node string, tags map[string]string, err error) {
-	stats, err := c.Stats(ctx)
-	return stats["agent"]["name"], stats["tags"], err
+	status, err := agentstatus.Read(ctx, c)
+	return status.Name, status.Tags, err
 }
 
 // ChangeTags changes tags of the agent and waits until its member list shows them. Unless node is

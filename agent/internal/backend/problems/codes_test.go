@@ -15,6 +15,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/cluster/doctor"
 	"github.com/gossip/gossip/agent/internal/deploy/findings"
 	"github.com/gossip/gossip/agent/internal/system/codes"
+	"github.com/gossip/gossip/agent/x/agentstatus"
 )
 
 func oneOf[T any](r *rand.Rand, values ...T) T { return values[r.IntN(len(values))] }
@@ -131,8 +132,8 @@ func TestProblemsAreMergedByCode(t *testing.T) {
 		"the cause of a wait": {"me", codes.Unfounded, "not founded", []string{codes.EntriesUnsaved}},
 	} {
 		f := problems.Facts{
-			Stats: api.Stats{"agent": {"name": "me"}, "gossip": {}, api.StatsWaits: {"founding": "it was invited"}},
-			Own:   []api.Finding{{Check: "entries", Level: api.LevelFault, Code: tt.code, Text: tt.text}},
+			Status: agentstatus.Parse(api.Stats{"agent": {"name": "me"}, "gossip": {}, api.StatsWaits: {"founding": "it was invited"}}),
+			Own:    []api.Finding{{Check: "entries", Level: api.LevelFault, Code: tt.code, Text: tt.text}},
 		}
 		f.Stores.Members = []api.KVMember{{Name: tt.unsaved, Unsaved: "full"}}
 		var got []string

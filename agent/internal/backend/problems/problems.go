@@ -12,11 +12,12 @@ import (
 	"github.com/gossip/gossip/agent/internal/system/codes"
 	"github.com/gossip/gossip/agent/internal/system/phrase"
 	"github.com/gossip/gossip/agent/service"
+	"github.com/gossip/gossip/agent/x/agentstatus"
 )
 
 // Facts are the answers of one agent. An answer that could not be read is the zero value.
 type Facts struct {
-	Stats    api.Stats
+	Status   agentstatus.Status
 	Nodes    api.MembersResponse // with external nodes
 	Own      []api.Finding       // api.DoctorResponse.Local of a test of the agent itself
 	Stores   Stores
@@ -73,7 +74,7 @@ func Find(f Facts) []Problem {
 	// addOwn must not repeat a finding, so collect what is known without it: the problems above, and
 	// those of this agent's own store. That happens before addStores, because a problem in the store
 	// of another member must not hide the same problem on this agent.
-	self := f.Stats["agent"]["name"]
+	self := f.Status.Name
 	known := f.Stores.byName().Examine(self)
 	for _, p := range l {
 		known = append(known, p.Finding)

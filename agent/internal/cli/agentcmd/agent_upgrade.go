@@ -10,6 +10,7 @@ import (
 	"github.com/gossip/gossip/agent/client"
 	"github.com/gossip/gossip/agent/internal/cli"
 	"github.com/gossip/gossip/agent/internal/config"
+	"github.com/gossip/gossip/agent/x/agentstatus"
 )
 
 // askTimeout limits the question to the running agent.
@@ -49,8 +50,8 @@ func (p *process) runningAgentMayIgnoreFalse(ctx context.Context) bool {
 	cfg := client.Config{Addr: addr, AuthKey: string(p.cfg.RPCAuth)}
 	err := cli.WithAgentFor(ctx, p.WithLocalToken(cfg), askTimeout, func(ctx context.Context, cl *client.Client) error {
 		connected = true
-		stats, err := cl.Stats(ctx)
-		version = stats["gossip"]["version"]
+		status, err := agentstatus.Read(ctx, cl)
+		version = status.Version
 		return err
 	})
 	runs := connected || errors.Is(err, client.ErrAuth)

@@ -9,6 +9,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/cli"
 	"github.com/gossip/gossip/agent/internal/cli/output"
 	"github.com/gossip/gossip/agent/internal/system/codes"
+	"github.com/gossip/gossip/agent/x/agentstatus"
 )
 
 const portTestTimeout = 5 * time.Second
@@ -20,11 +21,11 @@ func warnOfClosedPorts(ctx context.Context, c *cli.Env, cl *client.Client) {
 	ctx, cancel := context.WithTimeout(ctx, portTestTimeout)
 	defer cancel()
 
-	stats, err := cl.Stats(ctx)
-	if err != nil || stats["gossip"] == nil { // a Serf agent would log the next request as an error
+	status, err := agentstatus.Read(ctx, cl)
+	if err != nil || !status.Gossip { // a Serf agent would log the next request as an error
 		return
 	}
-	report, err := cl.Doctor(ctx, api.DoctorRequest{Node: stats["agent"]["name"]})
+	report, err := cl.Doctor(ctx, api.DoctorRequest{Node: status.Name})
 	if err != nil {
 		return
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/cli"
 	"github.com/gossip/gossip/agent/internal/cli/output"
 	"github.com/gossip/gossip/agent/internal/cluster/coordinate"
+	"github.com/gossip/gossip/agent/x/agentstatus"
 )
 
 // RTT returns the command 'gossip rtt'.
@@ -29,11 +30,11 @@ sent. If you give one name, the second member is the agent itself.`,
 
 				return r.Run(ctx, "", func(cl *client.Client) (any, string, error) {
 					if len(nodes) == 1 {
-						stats, err := cl.Stats(ctx)
+						status, err := agentstatus.Read(ctx, cl)
 						if err != nil {
 							return nil, "", err
 						}
-						nodes = append(nodes, stats["agent"]["name"])
+						nodes = append(nodes, status.Name)
 					}
 
 					rtt, err := estimateRTT(ctx, cl, nodes[0], nodes[1])

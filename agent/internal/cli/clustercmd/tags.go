@@ -13,6 +13,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/cli"
 	"github.com/gossip/gossip/agent/internal/cli/lookup"
 	"github.com/gossip/gossip/agent/internal/cli/output"
+	"github.com/gossip/gossip/agent/x/agentstatus"
 	"github.com/gossip/gossip/agent/x/flags"
 )
 
@@ -141,8 +142,8 @@ func changeTags(ctx context.Context, r cli.Request, set cli.TagMap, del cli.Stri
 // warnOfInvalidTags warns of the agent's tags that fail to publish a service. They are no error,
 // because Serf allows any tag.
 func warnOfInvalidTags(ctx context.Context, c *cli.Env, cl *client.Client) {
-	stats, err := cl.Stats(ctx)
-	if err != nil || len(problems.InvalidTags(stats["tags"], nil, "")) == 0 {
+	status, err := agentstatus.Read(ctx, cl)
+	if err != nil || len(problems.InvalidTags(status.Tags, nil, "")) == 0 {
 		return
 	}
 
@@ -152,8 +153,8 @@ func warnOfInvalidTags(ctx context.Context, c *cli.Env, cl *client.Client) {
 		return
 	}
 	for _, m := range members {
-		if m.Name == stats["agent"]["name"] {
-			c.WarnAbout(problems.InvalidTags(stats["tags"], m.Registered, ""))
+		if m.Name == status.Name {
+			c.WarnAbout(problems.InvalidTags(status.Tags, m.Registered, ""))
 		}
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/cli"
 	"github.com/gossip/gossip/agent/internal/dns/dnsbridge"
 	"github.com/gossip/gossip/agent/internal/dns/mirror"
+	"github.com/gossip/gossip/agent/x/agentstatus"
 	"github.com/gossip/gossip/dnsserver/masterfile"
 	"github.com/gossip/gossip/dnsserver/zone"
 )
@@ -84,17 +85,17 @@ func (s *zoneSource) build(ctx context.Context, c *cli.Env) (*zone.Zone, error) 
 // cluster. If s.node is empty, it becomes the name of the agent.
 func (s *zoneSource) ask(ctx context.Context, c *cli.Env, agent client.Config) (list []api.Member, err error) {
 	err = cli.WithAgent(ctx, agent, func(cl *client.Client) error {
-		stats, err := cl.Stats(ctx)
+		status, err := agentstatus.Read(ctx, cl)
 		if err != nil {
 			return cli.Failed("Error querying agent", err)
 		}
-		if stats["view"]["synced"] == "false" {
+		if !status.Synced {
 			return errors.New("the agent has not joined its cluster yet, so it does not know the members")
 		}
-		if stats["view"]["isolated"] == "true" {
-			c.Notef("the agent appears isolated from its cluster (%s), so members may be missing", stats["view"]["evidence"])
+		if status.Isolated {
+			c.Notef("the agent appears isolated from its cluster (%s), so members may be missing", status.Evidence)
 		}
-		s.node = cmp.Or(s.node, stats["agent"]["name"])
+		s.node = cmp.Or(s.node, status.Name)
 
 		// A token with a scope would get only a part of the zone.
 		if err := cl.CheckServices(ctx, access.All); err != nil {

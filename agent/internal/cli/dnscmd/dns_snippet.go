@@ -15,6 +15,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/cli/output"
 	"github.com/gossip/gossip/agent/internal/config"
 	"github.com/gossip/gossip/agent/internal/dns/dnssnippet"
+	"github.com/gossip/gossip/agent/x/agentstatus"
 	"github.com/gossip/gossip/agent/x/textfile"
 	"github.com/gossip/gossip/dnsserver/dnssec"
 )
@@ -138,14 +139,14 @@ func (w *dnsTarget) ask(ctx context.Context) (addr, zone string, err error) {
 	}
 
 	err = cli.WithAgentFor(ctx, cfg, askTimeout, func(ctx context.Context, cl *client.Client) error {
-		stats, err := cl.Stats(ctx)
+		status, err := agentstatus.Read(ctx, cl)
 		if err != nil {
 			return err
 		}
 
-		addr = stats["dns"]["addr"]
-		zone = stats["dns"]["zone"]
-		if waiting := stats["dns"]["waiting_for"]; addr == "" && waiting != "" {
+		addr = status.DNS.Addr
+		zone = status.DNS.Zone
+		if waiting := status.DNS.WaitingFor; addr == "" && waiting != "" {
 			return fmt.Errorf("its DNS server waits for %s", waiting)
 		}
 		if addr == "" {

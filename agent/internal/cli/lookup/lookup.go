@@ -11,6 +11,7 @@ import (
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/client"
 	"github.com/gossip/gossip/agent/internal/cli/describe"
+	"github.com/gossip/gossip/agent/x/agentstatus"
 )
 
 // NodeNames returns the names of all members, or none after an error.
@@ -88,9 +89,9 @@ func MemberNames(members []api.Member) []string {
 
 // OwnTags returns the tags of the agent. The map is never nil.
 func OwnTags(ctx context.Context, cl *client.Client) (map[string]string, error) {
-	stats, err := cl.Stats(ctx)
+	status, err := agentstatus.Read(ctx, cl)
 	tags := map[string]string{}
-	maps.Copy(tags, stats["tags"])
+	maps.Copy(tags, status.Tags)
 	return tags, err
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/cli/lookup"
 	"github.com/gossip/gossip/agent/internal/cli/output"
 	"github.com/gossip/gossip/agent/service"
+	"github.com/gossip/gossip/agent/x/agentstatus"
 )
 
 // serviceSelectors are the selectors of -filter.
@@ -59,7 +60,7 @@ func ownServices(ctx context.Context, cl *client.Client) ([]describe.MemberServi
 // decideOwn computes whether each of the agent's own services gets traffic, which also depends on
 // the instances of the other members. Both own and the result are sorted by ID.
 func decideOwn(ctx context.Context, cl *client.Client, own []api.LocalService) ([]describe.MemberService, error) {
-	stats, err := cl.Stats(ctx)
+	status, err := agentstatus.Read(ctx, cl)
 	if err != nil {
 		return nil, err
 	}
@@ -74,7 +75,7 @@ func decideOwn(ctx context.Context, cl *client.Client, own []api.LocalService) (
 	for _, s := range own {
 		self.Registered = append(self.Registered, s.Instance)
 	}
-	if i := slices.IndexFunc(members, func(m api.Member) bool { return m.Name == stats["agent"]["name"] }); i >= 0 {
+	if i := slices.IndexFunc(members, func(m api.Member) bool { return m.Name == status.Name }); i >= 0 {
 		self.Status = members[i].Status
 		members = slices.Delete(members, i, i+1)
 	}

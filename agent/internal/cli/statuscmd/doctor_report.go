@@ -76,8 +76,8 @@ func (b *bugReport) status(ctx context.Context) (string, error) {
 		"services":  r.Services,
 		"attention": attention,
 		"unread":    slices.Sorted(maps.Keys(r.Unread)),
-		"runtime":   facts.stats["runtime"],
-		"serf":      facts.stats["serf"],
+		"runtime":   facts.agent.Raw["runtime"],
+		"serf":      facts.agent.Raw["serf"],
 	}, "", "  ")
 	return string(text) + "\n", err
 }

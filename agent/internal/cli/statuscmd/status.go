@@ -13,6 +13,7 @@ import (
 	"github.com/gossip/gossip/agent/client"
 	"github.com/gossip/gossip/agent/internal/backend/problems"
 	"github.com/gossip/gossip/agent/internal/cli"
+	"github.com/gossip/gossip/agent/x/agentstatus"
 )
 
 const statusTimeout = 10 * time.Second
@@ -84,7 +85,7 @@ type answer[T any] struct {
 
 // statusFacts are the answers of the agent.
 type statusFacts struct {
-	stats    api.Stats
+	agent    agentstatus.Status
 	nodes    answer[api.MembersResponse]
 	versions answer[api.VersionsResponse]
 	doctor   answer[api.DoctorResponse]
@@ -114,7 +115,7 @@ func ask[T any](ctx context.Context, cfg *statusConfig, f func(*client.Client) (
 // request. The errors of all others are part of the facts.
 func readStatus(ctx context.Context, cfg client.Config, limit time.Duration) (f statusFacts, err error) {
 	err = cli.WithAgentFor(ctx, cfg, limit, func(ctx context.Context, cl *client.Client) (err error) {
-		if f.stats, err = statsOrHang(ctx, cfg, cl); err != nil {
+		if f.agent, err = statsOrHang(ctx, cfg, cl); err != nil {
 			return cli.Failed("Error asking agent", err)
 		}
 
@@ -125,7 +126,7 @@ func readStatus(ctx context.Context, cfg client.Config, limit time.Duration) (f 
 		}
 		f.readRest(ctx, rest)
 		if cfg.Addr == api.DefaultAddr {
-			f.doctor.value.Local = append(f.doctor.value.Local, examineResolver(ctx, f.stats)...)
+			f.doctor.value.Local = append(f.doctor.value.Local, examineResolver(ctx, f.agent)...)
 		}
 		return nil
 	})
@@ -149,7 +150,7 @@ func (f *statusFacts) readRest(ctx context.Context, cfg *statusConfig) {
 		})
 	})
 	asking.Go(func() {
-		self := api.DoctorRequest{Node: f.stats["agent"]["name"]}
+		self := api.DoctorRequest{Node: f.agent.Name}
 		f.doctor = ask(ctx, cfg, func(cl *client.Client) (api.DoctorResponse, error) { return cl.Doctor(ctx, self) })
 	})
 	asking.Go(func() {
@@ -161,8 +162,8 @@ func (f *statusFacts) readRest(ctx context.Context, cfg *statusConfig) {
 
 			// If the digest has changed meanwhile, the store is being written, so members may
 			// differ.
-			after, err := cl.Stats(ctx)
-			busy := after["kv"]["digest"] != f.stats["kv"]["digest"]
+			after, err := agentstatus.Read(ctx, cl)
+			busy := after.Store.Digest != f.agent.Store.Digest
 			plain := readPlain(ctx, cl, resp.Members)
 			return problems.Stores{KVStatusResponse: resp, Busy: busy, Plain: plain}, err
 		})
@@ -175,7 +176,7 @@ func (f *statusFacts) readRest(ctx context.Context, cfg *statusConfig) {
 	})
 	asking.Go(func() {
 		f.rollouts = ask(ctx, cfg, func(cl *client.Client) ([]api.Rollout, error) { return readRollouts(ctx, cl) })
-		f.deployed = readDeployed(ctx, cfg, f.stats, f.rollouts)
+		f.deployed = readDeployed(ctx, cfg, f.agent, f.rollouts)
 	})
 
 	// readUncounted comes last, because it can leave requests on a shared connection.

@@ -8,12 +8,12 @@ import (
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/client"
-	"github.com/gossip/gossip/agent/internal/access"
 	"github.com/gossip/gossip/agent/internal/backend/problems"
 	"github.com/gossip/gossip/agent/internal/deploy/findings"
 	"github.com/gossip/gossip/agent/internal/deploy/rollout"
 	"github.com/gossip/gossip/agent/internal/system/phrase"
 	"github.com/gossip/gossip/agent/internal/system/pipeline"
+	"github.com/gossip/gossip/agent/x/agentstatus"
 )
 
 // This file reads and reports the parts of 'gossip status' that are about deploys.
@@ -116,7 +116,7 @@ func readRollouts(ctx context.Context, cl *client.Client) ([]api.Rollout, error)
 // readDeployed returns the stable values of the keys that are protected or have rollouts, sorted. A
 // caller that may read only releases gets the other entries without their values.
 func readDeployed(
-	ctx context.Context, cfg *statusConfig, stats api.Stats, rollouts answer[[]api.Rollout],
+	ctx context.Context, cfg *statusConfig, agent agentstatus.Status, rollouts answer[[]api.Rollout],
 ) answer[[]api.Entry] {
 	if rollouts.err != nil {
 		return answer[[]api.Entry]{err: rollouts.err}
@@ -134,7 +134,7 @@ func readDeployed(
 	}
 	slices.Sort(keys)
 
-	onlyReleases := stats["gossip"][access.StatLevel] == access.Discover
+	onlyReleases := agent.DiscoverOnly
 	return ask(ctx, cfg, func(cl *client.Client) ([]api.Entry, error) {
 		return pipeline.Map(slices.Compact(keys), func(key string) (api.Entry, error) {
 			e, ok, err := readEntry(ctx, cl, key, !onlyReleases || phrase.Service(key) != "")

@@ -9,12 +9,13 @@ import (
 	"github.com/gossip/gossip/agent/client"
 	"github.com/gossip/gossip/agent/internal/system/codes"
 	"github.com/gossip/gossip/agent/internal/view"
+	"github.com/gossip/gossip/agent/x/agentstatus"
 )
 
 // statsOrHang returns the statistics of the agent. If a part of the agent hangs, that request may
 // never be answered. So after 2 s, a second connection sends the request of 'gossip doctor', to
 // which a hanging agent answers at once with a single finding. That finding becomes the error.
-func statsOrHang(ctx context.Context, cfg client.Config, cl *client.Client) (api.Stats, error) {
+func statsOrHang(ctx context.Context, cfg client.Config, cl *client.Client) (agentstatus.Status, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 
@@ -31,9 +32,9 @@ func statsOrHang(ctx context.Context, cfg client.Config, cl *client.Client) (api
 	})
 	defer timer.Stop()
 
-	stats, err := cl.Stats(ctx)
+	agent, err := agentstatus.Read(ctx, cl)
 	if len(hang) > 0 {
-		return nil, <-hang
+		return agentstatus.Status{}, <-hang
 	}
-	return stats, err
+	return agent, err
 }

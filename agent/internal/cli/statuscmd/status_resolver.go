@@ -11,6 +11,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/dns/dnspath"
 	"github.com/gossip/gossip/agent/internal/dns/dnssnippet"
 	"github.com/gossip/gossip/agent/internal/system/codes"
+	"github.com/gossip/gossip/agent/x/agentstatus"
 )
 
 // resolverTime limits examineResolver, whose servers are on this host.
@@ -18,13 +19,13 @@ const resolverTime = time.Second
 
 // examineResolver warns if the resolver that -dns has set up asks an address at which the zone is not
 // served, as after a change of dns_addr. Another address alone is no problem: it may be that of
-// 'gossip dns serve'. stats must be those of the agent on this host.
-func examineResolver(ctx context.Context, stats api.Stats) []api.Finding {
+// 'gossip dns serve'. The agent must be that of this host.
+func examineResolver(ctx context.Context, agent agentstatus.Status) []api.Finding {
 	ctx, cancel := context.WithTimeout(ctx, resolverTime)
 	defer cancel()
 
-	own := stats["dns"]["addr"]
-	zone := stats["dns"]["zone"]
+	own := agent.DNS.Addr
+	zone := agent.DNS.Zone
 	servers := dnspath.LinkServers(ctx, dnssnippet.Link(zone))
 	works := func(server string) bool { return server == own || dnspath.HasZone(ctx, server, zone) }
 	if len(servers) == 0 || slices.ContainsFunc(servers, works) {

@@ -12,11 +12,12 @@ import (
 	"github.com/gossip/gossip/agent/internal/cli/output"
 	"github.com/gossip/gossip/agent/internal/system/codes"
 	"github.com/gossip/gossip/agent/service"
+	"github.com/gossip/gossip/agent/x/agentstatus"
 )
 
 // healthyFacts are those of one agent without problems.
 func healthyFacts() (f statusFacts) {
-	f.stats = api.Stats{"agent": {"name": "m0"}, "gossip": {api.StatExternal: "1"}, "kv": {}, "view": {api.StatReady: "true"}}
+	f.agent = agentstatus.Status{Name: "m0", Gossip: true, SupportsExternal: true, Ready: true}
 	f.nodes.value = api.MembersResponse{Confidence: &api.Confidence{Synced: true}, Members: []api.Member{{Name: "m0", Status: api.StatusAlive}}}
 	return f
 }
@@ -94,7 +95,8 @@ func TestStatusIsNotHealthyIfAPartIsUnread(t *testing.T) {
 func TestStatusNamesTheRemedyOfAWaitOnce(t *testing.T) {
 	t.Parallel()
 	f := healthyFacts()
-	f.stats[api.StatsWaits] = map[string]string{"decision": "two stores; choose one"}
+	f.agent.Ready = false
+	f.agent.Waits = map[string]string{"decision": "two stores; choose one"}
 	f.doctor.value.Local = []api.Finding{
 		{Check: "ready", Level: api.LevelWarn, Text: "waits for: decision"},
 		{Check: "entries", Level: api.LevelFault, Code: codes.StoreConflict, Text: "two stores", Remedy: "adopt"},

@@ -16,6 +16,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/cli/output"
 	"github.com/gossip/gossip/agent/internal/view"
 	"github.com/gossip/gossip/agent/service"
+	"github.com/gossip/gossip/agent/x/agentstatus"
 )
 
 // serviceReport is the result of 'gossip why' for a service.
@@ -106,8 +107,8 @@ func invalidTags(members []api.Member, name string) []string {
 
 // activeFailover returns nil unless the agent sends the clients of a service to another site.
 func activeFailover(ctx context.Context, cl *client.Client, name string) (*api.Failover, error) {
-	stats, err := cl.Stats(ctx)
-	if err != nil || stats["gossip"][api.StatSites] == "" { // Serf closes the connection on unknown commands
+	agent, err := agentstatus.Read(ctx, cl)
+	if err != nil || !agent.Gossip { // Serf closes the connection on unknown commands
 		return nil, err
 	}
 
@@ -134,10 +135,10 @@ func addressWarnings(ctx context.Context, cl *client.Client, members []api.Membe
 		}
 	}
 
-	// Add the instances of other sites whose addresses were refused. First check in the statistics
+	// Add the instances of other sites whose addresses were refused. First check in the status
 	// that the agent supports sites, because Serf closes the connection on an unknown command.
-	stats, err := cl.Stats(ctx)
-	if err != nil || stats["gossip"][api.StatSites] == "" {
+	agent, err := agentstatus.Read(ctx, cl)
+	if err != nil || !agent.Gossip {
 		return warnings, err
 	}
 	resp, err := cl.Sites(ctx)

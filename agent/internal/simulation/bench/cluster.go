@@ -11,7 +11,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -19,6 +18,7 @@ import (
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/client"
 	"github.com/gossip/gossip/agent/internal/simulation/netns"
+	"github.com/gossip/gossip/agent/x/agentstatus"
 )
 
 // stepTimeout is the timeout of each step.
@@ -363,21 +363,18 @@ func (c *cluster) others(a *agent) []*agent {
 // awaitMembers waits until an agent is ready, and sees exactly n members, all alive. It polls the
 // statistics, which take less CPU time than the list.
 func (c *cluster) awaitMembers(a *agent, n int) error {
-	want := strconv.Itoa(n)
 	for began := time.Now(); ; time.Sleep(pollEvery) {
-		stats, err := a.rpc.Stats(c.ctx)
+		stats, err := agentstatus.Read(c.ctx, a.rpc)
 		if err != nil {
 			return fmt.Errorf("statistics of %s: %w", a.name, err)
 		}
-		ready := c.kind.label == serf || stats["view"][api.StatReady] == "true"
-		s := stats["serf"]
-		allAlive := s["members"] == want && s["failed"] == "0" && s["left"] == "0"
-		if ready && allAlive {
+		seen := stats.Members
+		if stats.Ready && seen == (agentstatus.Members{Total: n}) {
 			return nil
 		}
 		if time.Since(began) > stepTimeout {
-			return fmt.Errorf("%s sees %s members, %s failed and %s left, after %v; there are %d; ready: %t",
-				a.name, s["members"], s["failed"], s["left"], stepTimeout, n, ready)
+			return fmt.Errorf("%s sees %d members, %d failed and %d left, after %v; there are %d; ready: %t",
+				a.name, seen.Total, seen.Failed, seen.Left, stepTimeout, n, stats.Ready)
 		}
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/x/agentstatus"
 )
 
 // startStoreCluster starts n agents that accept any rate of writes, with a new data directory for
@@ -63,22 +64,22 @@ func (c *cluster) awaitEqualStores(agents []*agent, entries int, began time.Time
 	digest := ""
 	for agreeing < len(agents) {
 		next := agents[agreeing]
-		stats, err := next.rpc.Stats(c.ctx)
+		stats, err := agentstatus.Read(c.ctx, next.rpc)
 		if err != nil {
 			return 0, err
 		}
 
-		kv := stats["kv"]
-		hasAll := kv["entries"] == fmt.Sprint(entries)
-		if hasAll && (agreeing == 0 || kv["digest"] == digest) {
-			digest = kv["digest"]
+		kv := stats.Store
+		hasAll := kv.Entries == entries
+		if hasAll && (agreeing == 0 || kv.Digest == digest) {
+			digest = kv.Digest
 			agreeing++
 			continue
 		}
 
 		if time.Since(began) > stepTimeout {
-			return 0, fmt.Errorf("%s has %s of %d entries after %v, digest %s; others have %s",
-				next.name, kv["entries"], entries, stepTimeout, kv["digest"], digest)
+			return 0, fmt.Errorf("%s has %d of %d entries after %v, digest %s; others have %s",
+				next.name, kv.Entries, entries, stepTimeout, kv.Digest, digest)
 		}
 		if hasAll {
 			// Only the digest differs. That of the earlier agents may be the outdated one, so start over.
@@ -321,12 +322,11 @@ func (b *bench) testNew() error {
 	b.sleep(5 * time.Second) // it saves them
 	worst := stopSampling()
 
-	stats, err := c.agents[0].rpc.Stats(b.ctx)
+	stats, err := agentstatus.Read(b.ctx, c.agents[0].rpc)
 	if err != nil {
 		return err
 	}
-	var size float64
-	_, _ = fmt.Sscan(stats["kv"]["size"], &size)
+	size := float64(stats.Store.Size)
 	b.add("largest additional memory of the other agents, relative to the size of the store", "", atMost(3), worst/size)
 	return nil
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/entries/kv"
 	"github.com/gossip/gossip/agent/service"
+	"github.com/gossip/gossip/agent/x/agentstatus"
 )
 
 // tools measures the programs that read a whole cluster, with one real agent in a crowd.
@@ -94,11 +95,11 @@ func (t *tools) rest() error {
 
 // copyDigest lets the crowd claim to have the entries of the agent.
 func (t *tools) copyDigest() error {
-	stats, err := t.agents[0].rpc.Stats(t.ctx)
+	stats, err := agentstatus.Read(t.ctx, t.agents[0].rpc)
 	if err != nil {
 		return err
 	}
-	digest, err := strconv.ParseUint(stats["kv"]["digest"], 16, 64)
+	digest, err := strconv.ParseUint(stats.Store.Digest, 16, 64)
 	t.others.digest.Store(digest)
 	return err
 }
