@@ -16,6 +16,7 @@ import (
 func TestOneDoorForDeploys(t *testing.T) {
 	t.Parallel()
 	const deploy = module + "/internal/deploy"
+	const door = "internal/node/deploy.go"
 	// The client is part of gossip-lbsync and of the provider, so it takes only small packages.
 	forClient := []string{"bundle", "install/protocol", "rollout/force", "rollout/kind", "rollout/outage", "rollout/running"}
 	allowed := func(file, imp string) bool {
@@ -25,7 +26,7 @@ func TestOneDoorForDeploys(t *testing.T) {
 		if dir == "client" {
 			return slices.Contains(forClient, strings.TrimPrefix(imp, deploy+"/"))
 		}
-		return file == "deploy.go" || isCommand || isRoute || in(dir, "internal/deploy") || in(dir, "internal/simulation")
+		return file == door || isCommand || isRoute || in(dir, "internal/deploy") || in(dir, "internal/simulation")
 	}
 
 	// Reading the files also covers those for other systems.
@@ -40,10 +41,10 @@ func TestOneDoorForDeploys(t *testing.T) {
 		}
 		for _, spec := range parsed.Imports {
 			imp := strings.Trim(spec.Path.Value, `"`)
-			connected = connected || (file == "deploy.go" && imp == deploy)
+			connected = connected || (file == door && imp == deploy)
 			if in(imp, deploy) && !allowed(file, imp) {
 				t.Errorf("%s imports %s: discovery must not need deploys; "+
-					"use backend.Deploys, setup.Releases, or a function of agent/deploy.go", file, imp)
+					"use backend.Deploys, setup.Releases, or a function of %s", file, imp, door)
 			}
 		}
 		return nil
@@ -52,6 +53,6 @@ func TestOneDoorForDeploys(t *testing.T) {
 		t.Fatal(err)
 	}
 	if !connected {
-		t.Error("agent/deploy.go does not import package deploy: mend this rule")
+		t.Errorf("%s does not import package deploy: mend this rule", door)
 	}
 }

@@ -1,7 +1,7 @@
 // Package deploy is the add-on for deploys. It has their operations for clients, and their part in
 // the life of an agent. Rollouts, the installer and releases with files are in the packages below.
 //
-// Discovery imports nothing from here: agent/deploy.go connects the two.
+// Discovery imports nothing from here: node/deploy.go connects the two.
 package deploy
 
 import (

@@ -50,7 +50,7 @@ type Traffic interface {
 //
 // That is the rule of await_entry_handlers = true. catchup_bounded.go has the default.
 //
-// Its tests are in agent/catchup_test.go.
+// Its tests are in node/catchup_test.go.
 type CatchUp struct {
 	store   *Store
 	traffic Traffic

@@ -44,7 +44,7 @@ func TestHangs(t *testing.T) {
 
 // buildBlockable builds an agent that blocks the part in /run/block when it gets SIGUSR2.
 func buildBlockable(t *testing.T) string {
-	const trigger = `package agent
+	const trigger = `package node
 import ("os"; "os/signal"; "syscall"; "time")
 func (a *Agent) startWatchdog(began time.Time) {
 	a.startShippedWatchdog(began)
@@ -61,12 +61,12 @@ func (a *Agent) startWatchdog(began time.Time) {
 		check(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600))
 		return filepath.Join(dir, name)
 	}
-	shipped, err := os.ReadFile(root + "/agent/watchdog.go")
+	shipped, err := os.ReadFile(root + "/agent/internal/node/watchdog.go")
 	check(t, err)
 	overlay, err := json.Marshal(map[string]map[string]string{"Replace": {
-		"agent/watchdog.go":  write("watchdog.go", strings.ReplaceAll(string(shipped), "startWatchdog", "startShippedWatchdog")),
-		"agent/trigger.go":   write("trigger.go", trigger),
-		"agent/blockpart.go": "agent/blockpart_test.go",
+		"agent/internal/node/watchdog.go":  write("watchdog.go", strings.ReplaceAll(string(shipped), "startWatchdog", "startShippedWatchdog")),
+		"agent/internal/node/trigger.go":   write("trigger.go", trigger),
+		"agent/internal/node/blockpart.go": "agent/internal/node/blockpart_test.go",
 	}})
 	check(t, err)
 	_, err = output("env", "CGO_ENABLED=0", "go", "build", "-trimpath", "-overlay", write("overlay", string(overlay)), "-o", dir, "./agent/cmd/gossip")

@@ -1,5 +1,5 @@
 // Package peer lets gossip agents send each other requests directly, without the state machine.
-// Package wire has the format of the messages, package gossip sends them, and the root package
+// Package wire has the format of the messages, package gossip sends them, and package node
 // registers the handlers. Receipts, histories and network tests need an answer from one member
 // at once. The answers are observations of each agent, kept in bounded memory. Serf agents never
 // receive these messages. Only AskAll asks several members, at most 64 at a time.
