@@ -14,6 +14,7 @@ import (
 	"github.com/gossip/gossip/agent/agenttest/loopback"
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/client"
+	"github.com/gossip/gossip/agent/internal/node"
 	"github.com/gossip/gossip/agent/internal/simulation/harness"
 )
 
@@ -109,8 +110,8 @@ func Cluster(t testing.TB, prefix string, n int, change func(i int, cfg *agent.C
 
 	for _, a := range agents {
 		WaitMembers(t, a, n, api.StatusAlive)
-		synced := func() bool { return a.Confidence().Synced }
-		state := func() string { return fmt.Sprintf("%+v", a.Confidence()) }
+		synced := func() bool { return Confidence(a).Synced }
+		state := func() string { return fmt.Sprintf("%+v", Confidence(a)) }
 		Poll(t, "a complete view", synced, state)
 	}
 	return agents
@@ -126,6 +127,24 @@ func Dial(t testing.TB, a *agent.Agent) *client.Client {
 	t.Cleanup(func() { _ = c.Close() })
 	return c
 }
+
+// Client is Dial with all rights, whatever the access settings of the agent are.
+func Client(t testing.TB, a *agent.Agent) *client.Client {
+	t.Helper()
+	c, err := a.Client(t.Context())
+	if err != nil {
+		t.Fatalf("connect to agent: %v", err)
+	}
+	t.Cleanup(func() { _ = c.Close() })
+	return c
+}
+
+// Confidence returns how reliable the view of an agent is now.
+func Confidence(a *agent.Agent) api.Confidence { return (*node.Agent)(a).Confidence() }
+
+// Tags returns the tags of an agent, which its list of members can show a moment later. They must
+// not be modified.
+func Tags(a *agent.Agent) map[string]string { return (*node.Agent)(a).Tags() }
 
 // WaitMembers waits until the agent lists exactly n members with the status.
 func WaitMembers(t testing.TB, a *agent.Agent, n int, status string) {

@@ -166,7 +166,7 @@ func TestRestoreFoundsOnRequestAndShowsNoHalfStore(t *testing.T) {
 	agenttest.Poll(t, "the wait for a founding", func() bool {
 		state, _ := dialKV(t, a.RPCAddr()).Backup(t.Context(), api.BackupRequest{})
 		return state.Waiting
-	}, func() string { return fmt.Sprint(a.Confidence()) })
+	}, func() string { return fmt.Sprint(agenttest.Confidence(a)) })
 	entries := severalBatches()
 	entries[2].Protected = true
 	path := backupFile(t, &backup.File{
@@ -190,7 +190,7 @@ func TestRestoreFoundsOnRequestAndShowsNoHalfStore(t *testing.T) {
 	if strings.Contains(halfway.String(), "arning: this write") {
 		t.Error(halfway.String())
 	}
-	agenttest.Poll(t, "a ready member", func() bool { return b.Confidence().Synced }, func() string { return fmt.Sprint(b.Confidence()) })
+	agenttest.Poll(t, "a ready member", func() bool { return agenttest.Confidence(b).Synced }, func() string { return fmt.Sprint(agenttest.Confidence(b)) })
 	wantStore(t, dialKV(t, b.RPCAddr()), entries)
 	wantRun(t, b, 0, "Restored 0 entries", "restore", "-found", path)
 }

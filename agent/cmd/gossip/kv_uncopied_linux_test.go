@@ -9,6 +9,7 @@ import (
 	"github.com/gossip/gossip/agent"
 	"github.com/gossip/gossip/agent/agenttest"
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/node"
 	"github.com/gossip/gossip/agent/internal/simulation/clustertest"
 )
 
@@ -26,7 +27,7 @@ func TestClientsFailWithoutCopy(t *testing.T) {
 	})
 	a, value := agents[0], strings.Repeat("x", 200_000)
 	for i := range 4 {
-		clustertest.WriteEntry(t, a, fmt.Sprint("fill/", i), strings.Repeat("x", 500_000))
+		clustertest.WriteEntry(t, (*node.Agent)(a), fmt.Sprint("fill/", i), strings.Repeat("x", 500_000))
 	}
 	file := exportFile(t, []api.Entry{{Key: "imported", Value: []byte(value)}})
 
@@ -34,7 +35,7 @@ func TestClientsFailWithoutCopy(t *testing.T) {
 	var clients sync.WaitGroup
 	for _, request := range []string{"PUT kv/http", "POST gossip/entries/put?key=page"} {
 		clients.Go(func() {
-			if got := clustertest.AskConsul(t, a, request, value); !strings.HasPrefix(got, "500") || !strings.Contains(got, text) {
+			if got := clustertest.AskConsul(t, (*node.Agent)(a), request, value); !strings.HasPrefix(got, "500") || !strings.Contains(got, text) {
 				t.Errorf("%s: got %.200s", request, got)
 			}
 		})

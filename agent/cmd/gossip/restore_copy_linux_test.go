@@ -26,7 +26,7 @@ func startWaiting(t *testing.T, name, invited string) *agent.Agent {
 	agenttest.Poll(t, "the wait for a founding", func() bool {
 		state, _ := cl.Backup(t.Context(), api.BackupRequest{})
 		return state.Waiting
-	}, func() string { return fmt.Sprint(a.Confidence()) })
+	}, func() string { return fmt.Sprint(agenttest.Confidence(a)) })
 	return a
 }
 

@@ -73,10 +73,13 @@ func TestOnlyImporters(t *testing.T) {
 			"readers read views: nobody else can reach the writer"},
 		{module + "/internal/cluster/core", []string{"internal/cluster"},
 			"only the cluster drives the core"},
+		{module + "/internal/node", []string{"", "agenttest", "internal/cli/agentcmd", "internal/simulation/clustertest"},
+			"node puts the parts together, so no part knows it"},
+		{module + "/internal/node/nodetest", nil, "only tests import it"},
 		{module + "/internal/simulation", []string{"agenttest"}, "simulations are for tests and measurements"},
 		{module + "/internal/backend/backendtest", nil, "only tests import it"},
 		{module + "/cmd", nil, "nothing imports a command"},
-		{module + "/agenttest", []string{"internal/simulation/harness"}, "test doubles are imported by tests alone"},
+		{module + "/agenttest", []string{"internal/simulation/harness", "internal/node/nodetest"}, "test doubles are imported by tests alone"},
 	}
 	pkgs := packages(t)
 	for _, r := range rules {

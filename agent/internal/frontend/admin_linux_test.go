@@ -79,7 +79,7 @@ func TestDoctorWarnsOfLocalUsers(t *testing.T) {
 		"group":      func(cfg *agent.Config) { cfg.AdminGroup = "0" },
 		"safe: both": func(cfg *agent.Config) { cfg.AdminGroup, cfg.DefaultLevel = "0", "read" },
 	} {
-		resp, err := newFixture(t, change).agent.Doctor(t.Context(), api.DoctorRequest{})
+		resp, err := newFixture(t, change).agent.Session().Doctor(t.Context(), api.DoctorRequest{})
 		warns := slices.ContainsFunc(resp.Local, func(f api.Finding) bool { return f.Check == "access" && f.Level == api.LevelWarn })
 		if err != nil || !resp.Healthy || warns == strings.HasPrefix(name, "safe") {
 			t.Errorf("%s: got %+v, %v", name, resp, err)

@@ -21,6 +21,8 @@ import (
 	"github.com/gossip/gossip/agent/client"
 	tokens "github.com/gossip/gossip/agent/internal/access"
 	"github.com/gossip/gossip/agent/internal/frame"
+	"github.com/gossip/gossip/agent/internal/node"
+	"github.com/gossip/gossip/agent/internal/node/nodetest"
 )
 
 var bothNames = []string{"mine", "other"}
@@ -28,7 +30,7 @@ var bothNames = []string{"mine", "other"}
 // fixture is an agent with the data that the type rule describes.
 type fixture struct {
 	*testing.T
-	agent *agent.Agent
+	agent *node.Agent
 	log   *accessLog
 	// Tokens: scoped has the level operate for the names that begin with "mine".
 	scoped, reader, writer, expired string
@@ -93,14 +95,14 @@ func newFixture(t *testing.T, change func(*agent.Config)) *fixture {
 		change(&cfg)
 	}
 	f.check(loopback.Rebind(func() (err error) {
-		if f.agent, err = agent.New(cfg, agent.Options{LogOutput: f.log}); err != nil {
+		if f.agent, err = node.New(cfg, node.Options{LogOutput: f.log}); err != nil {
 			return err
 		}
 		return f.agent.Start(t.Context())
 	}))
-	t.Cleanup(func() { agenttest.Stop(t, f.agent) })
+	t.Cleanup(func() { nodetest.Stop(t, f.agent) })
 	f.agent.ReleaseLog()
-	f.check(f.agent.UpdateTags(t.Context(), map[string]string{"svc:mine-tag": "80", "svc:other-tag": "80", "role": "other-role"}, nil))
+	f.check(f.agent.Session().UpdateTags(t.Context(), map[string]string{"svc:mine-tag": "80", "svc:other-tag": "80", "role": "other-role"}, nil))
 	f.reset()
 	return f
 }
@@ -109,13 +111,13 @@ func newFixture(t *testing.T, change func(*agent.Config)) *fixture {
 func (f *fixture) reset() {
 	for _, name := range bothNames {
 		definition := `{"id": "NAME-1", "name": "NAME", "port": 80, "check": {"id": "NAME-ttl", "ttl": "1h", "status": "passing"}}`
-		_, err := f.agent.ServiceRegister(f.Context(), api.ServiceRegisterRequest{
+		_, err := f.agent.Session().ServiceRegister(f.Context(), api.ServiceRegisterRequest{
 			Definition: []byte(strings.ReplaceAll(definition, "NAME", name)), ReplaceChecks: true,
 		})
 		f.check(err)
-		_, err = f.agent.CheckUpdate(f.Context(), api.CheckUpdateRequest{ID: name + "-ttl", Status: "passing"})
+		_, err = f.agent.Session().CheckUpdate(f.Context(), api.CheckUpdateRequest{ID: name + "-ttl", Status: "passing"})
 		f.check(err)
-		_, err = f.agent.ServiceMaintenance(f.Context(), api.ServiceMaintenanceRequest{ID: name + "-1"})
+		_, err = f.agent.Session().ServiceMaintenance(f.Context(), api.ServiceMaintenanceRequest{ID: name + "-1"})
 		f.check(err)
 		f.write(api.KVWrite{
 			Key:   "_external/" + name + ".host/service/x",
@@ -130,7 +132,7 @@ func (f *fixture) reset() {
 }
 
 func (f *fixture) write(w api.KVWrite) {
-	_, err := f.agent.KVWrite(f.Context(), api.KVWriteRequest{Writes: []api.KVWrite{w}})
+	_, err := f.agent.Session().KVWrite(f.Context(), api.KVWriteRequest{Writes: []api.KVWrite{w}})
 	f.check(err)
 }
 
@@ -148,7 +150,7 @@ func (f *fixture) roll(key, service, value string) string {
 	options.Force = true // the key may be new, and have no handler
 	r, err := c.RolloutStart(f.Context(), api.RolloutStartRequest{Key: key, Value: []byte(value), Options: options})
 	for err == nil && !r.State.Ended() {
-		_, _ = f.agent.CheckUpdate(f.Context(), api.CheckUpdateRequest{ID: service + "-ttl", Status: "passing"})
+		_, _ = f.agent.Session().CheckUpdate(f.Context(), api.CheckUpdateRequest{ID: service + "-ttl", Status: "passing"})
 		r, err = c.RolloutStatus(f.Context(), api.RolloutStatusRequest{ID: r.ID, After: r.Revision, Wait: 20 * time.Millisecond})
 	}
 	f.check(err)

@@ -52,6 +52,8 @@ type Frontend struct {
 	exposure  backend.Exposure
 	rpcRemote bool // other hosts can reach RPC
 
+	inProcess *rpc.Server // for DialRPC; nil before StartRPC
+
 	rpcAddr, rpcTLSAddr string
 	httpAddr            atomic.Pointer[net.Addr] // nil: no HTTP
 	httpsAddr           net.Addr                 // nil: no HTTPS

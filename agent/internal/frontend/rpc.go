@@ -54,15 +54,22 @@ func (f *Frontend) StartRPC() error {
 		})
 	}
 
+	// The embedding program has its own server, so that other clients cannot use up its connections.
+	embedder := func(access.Client) access.Caller { return Embedder }
+	f.inProcess = rpc.New(rpc.Config{Access: embedder, Audit: audit, Logger: log}, open)
+
 	f.life.Go(func() {
 		select {
 		case <-server.Left():
+			f.cfg.Quit(nil)
+		case <-f.inProcess.Left():
 			f.cfg.Quit(nil)
 		case <-f.life.Done():
 		}
 	})
 	f.life.OnStop("RPC", func(context.Context) error {
 		server.Close()
+		f.inProcess.Close()
 		return nil
 	})
 	return nil

@@ -24,7 +24,7 @@ func TestEveryRouteAndCommand(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, nil)
 	for _, name := range bothNames {
-		f.check(f.agent.UserEvent(name, nil, false))
+		f.check(f.agent.Session().UserEvent(name, nil, false))
 		f.roll(name+"/rolled", name, name)
 	}
 	agenttest.Poll(t, "both events are listed", func() bool {
@@ -216,12 +216,12 @@ func TestStreams(t *testing.T) {
 	f := newFixture(t, nil)
 	events, err := f.dial(f.scoped).Stream(t.Context(), "*")
 	f.check(err)
-	position, err := f.agent.KVWatch(t.Context(), api.KVWatchRequest{})
+	position, err := f.agent.Session().KVWatch(t.Context(), api.KVWatchRequest{})
 	f.check(err)
-	f.check(f.agent.UpdateTags(t.Context(), map[string]string{"svc:other-new": "1", "svc:mine-new": "1"}, nil))
+	f.check(f.agent.Session().UpdateTags(t.Context(), map[string]string{"svc:other-new": "1", "svc:mine-new": "1"}, nil))
 	for _, name := range []string{"other", "mine"} {
-		_, err := f.agent.Query(t.Context(), api.QueryRequest{Name: name})
-		f.check(errors.Join(err, f.agent.UserEvent(name, nil, false)))
+		_, err := f.agent.Session().Query(t.Context(), api.QueryRequest{Name: name})
+		f.check(errors.Join(err, f.agent.Session().UserEvent(name, nil, false)))
 		f.write(api.KVWrite{Key: name + "/new"})
 	}
 	for seen := map[string]bool{}; !seen["user"] || !seen["query"] || !seen["member-update"]; {

@@ -19,6 +19,7 @@ import (
 	"github.com/gossip/gossip/agent/agenttest"
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/frontend/rpc"
+	"github.com/gossip/gossip/agent/internal/node/nodetest"
 )
 
 // The secrets that the tests plant. All are short enough to be shown as the name of a release.
@@ -72,7 +73,7 @@ func httpCheck(name, url string) object { return object{"name": name, "http": ur
 func (f *fixture) register(name string, checks ...object) {
 	definition, err := json.Marshal(object{"id": name + "-1", "name": name, "port": 80, "checks": checks})
 	f.check(err)
-	_, err = f.agent.ServiceRegister(f.Context(), api.ServiceRegisterRequest{Definition: definition, ReplaceChecks: true})
+	_, err = f.agent.Session().ServiceRegister(f.Context(), api.ServiceRegisterRequest{Definition: definition, ReplaceChecks: true})
 	f.check(err)
 }
 
@@ -91,7 +92,7 @@ func (f *fixture) failRollout(name, secret string, phase api.RolloutPhase) {
 	var fails atomic.Bool
 	key := "mine/" + name
 	url := f.page(secret, func() bool {
-		list, err := f.agent.KVList(f.Context(), api.KVListRequest{Key: key})
+		list, err := f.agent.Session().KVList(f.Context(), api.KVListRequest{Key: key})
 		hasCandidate := err == nil && len(list.Entries) > 0
 		return hasCandidate && (phase == api.PhaseVerifying || fails.Load())
 	})
@@ -125,7 +126,7 @@ func (f *fixture) plantSecrets() {
 	f.write(api.KVWrite{Key: "mine/key", Value: []byte(secretValue)})
 	f.write(api.KVWrite{Key: "deploy/mine/release", Value: []byte("v1")})
 	f.write(api.KVWrite{Key: "deploy/mine/release-notes", Value: []byte(secretValue)})
-	f.check(f.agent.UserEvent("mine", []byte(secretPayload), false))
+	f.check(f.agent.Session().UserEvent("mine", []byte(secretPayload), false))
 	f.roll("mine/rolled", "mine", secretRolled)
 	f.failRollout("verified", secretVerifyPage, api.PhaseVerifying)
 	f.failRollout("watched", secretWatchPage, api.PhaseUpdated)
@@ -195,7 +196,7 @@ func (f *fixture) readMore(token string) map[string]string {
 		answers[path] = f.http(token, "GET", "/v1/"+path, "").text
 	}
 
-	position, err := f.agent.KVWatch(f.Context(), api.KVWatchRequest{})
+	position, err := f.agent.Session().KVWatch(f.Context(), api.KVWatchRequest{})
 	f.check(err)
 	for _, request := range []struct {
 		command string
@@ -244,13 +245,13 @@ func (f *fixture) readStreams(token string) map[string]string {
 
 	// The names of keys still arrive, and the tag marks the end.
 	mark := fmt.Sprint("mark", time.Now().UnixNano())
-	_, err = f.agent.Query(f.Context(), api.QueryRequest{Name: "mine", Payload: []byte(secretPayload)})
+	_, err = f.agent.Session().Query(f.Context(), api.QueryRequest{Name: "mine", Payload: []byte(secretPayload)})
 	f.check(err)
-	f.check(f.agent.UserEvent(mark, []byte(secretPayload), false))
+	f.check(f.agent.Session().UserEvent(mark, []byte(secretPayload), false))
 	f.awaitText("/v1/event/list", mark)
 	f.write(api.KVWrite{Key: "new/" + mark, Value: []byte(secretValue)})
 	awaitInPage("new/" + mark)
-	f.check(f.agent.UpdateTags(f.Context(), map[string]string{"end": mark}, nil))
+	f.check(f.agent.Session().UpdateTags(f.Context(), map[string]string{"end": mark}, nil))
 	awaitInPage(`"end":"` + mark)
 
 	var stream strings.Builder
@@ -337,7 +338,7 @@ func TestPageOfAnotherMember(t *testing.T) {
 	web := newFixture(t, func(cfg *agent.Config) { cfg.EventHandlers = []string{"entry:deploy/mine/release=exit 0"} })
 	web.write(api.KVWrite{Key: "deploy/mine/release", Value: []byte("v1")})
 	web.register("mine", httpCheck("page", web.page(secretFailingPage, func() bool { return true })))
-	f := &fixture{T: t, reader: web.reader, writer: web.writer, agent: agenttest.Start(t, "n2", func(cfg *agent.Config) {
+	f := &fixture{T: t, reader: web.reader, writer: web.writer, agent: nodetest.Start(t, "n2", func(cfg *agent.Config) {
 		cfg.HTTPAddr, cfg.TokensFile, cfg.StartJoin = "127.0.0.1:0", web.tokensFile, []string{web.agent.GossipAddr()}
 	})}
 

@@ -17,6 +17,7 @@ import (
 	"github.com/gossip/gossip/agent/agenttest/loopback"
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/client"
+	"github.com/gossip/gossip/agent/internal/node/nodetest"
 )
 
 func withClusterTokens(cfg *agent.Config) { cfg.ClusterTokens, cfg.HTTPAddr = true, "127.0.0.1:0" }
@@ -89,7 +90,7 @@ func (f *fixture) awaitEnd(ended <-chan time.Time, since time.Time) (after time.
 func TestRevocationOnAllAgents(t *testing.T) {
 	t.Parallel()
 	var hosts []*fixture
-	for _, a := range agenttest.Cluster(t, "n", 5, func(_ int, cfg *agent.Config) { withClusterTokens(cfg) }) {
+	for _, a := range nodetest.Cluster(t, "n", 5, func(_ int, cfg *agent.Config) { withClusterTokens(cfg) }) {
 		f := &fixture{T: t, agent: a}
 		agenttest.Poll(t, "readiness", func() bool { return f.http("", "GET", "/readyz", "").failure == "" }, a.RPCAddr)
 		hosts = append(hosts, f)
@@ -127,7 +128,7 @@ func TestOnlyOperatorsReachTokens(t *testing.T) {
 	hash, root := fmt.Sprintf("%x", sha256.Sum256([]byte(secret))), f.newToken(api.Token{Name: "root", Level: "operate"})
 	before, err := f.dial("").TokenExport(t.Context(), api.TokenExportRequest{})
 	f.check(err)
-	position, err := f.agent.KVWatch(t.Context(), api.KVWatchRequest{})
+	position, err := f.agent.Session().KVWatch(t.Context(), api.KVWatchRequest{})
 	f.check(err)
 	line := "new operate " + hash
 	for name, token := range map[string]string{"read": f.reader, "write": f.writer, "scoped": wide, "operate": root} {
@@ -226,7 +227,7 @@ func TestReloadOfAccess(t *testing.T) {
 		}
 		_, err := f.agent.Reload(next)
 		f.check(err)
-		resp, err := f.agent.Doctor(t.Context(), api.DoctorRequest{})
+		resp, err := f.agent.Session().Doctor(t.Context(), api.DoctorRequest{})
 		if named := slices.ContainsFunc(resp.Local, func(f api.Finding) bool { return strings.HasSuffix(f.Text, ": kv_limit") }); err != nil || named != pending {
 			t.Errorf("pending is %t: got %+v, %v", pending, resp.Local, err)
 		}
@@ -256,7 +257,7 @@ func TestLoweringToDiscoverEndsOpenStreams(t *testing.T) {
 
 func TestTokenAtAnAgentThatIsNotReady(t *testing.T) {
 	t.Parallel()
-	f := &fixture{T: t, agent: agenttest.Start(t, "n1", func(cfg *agent.Config) {
+	f := &fixture{T: t, agent: nodetest.Start(t, "n1", func(cfg *agent.Config) {
 		withClusterTokens(cfg)
 		cfg.RetryJoin = []string{loopback.Addr(t)}
 	})}

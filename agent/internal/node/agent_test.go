@@ -17,30 +17,32 @@ import (
 	"github.com/gossip/gossip/agent/agenttest"
 	"github.com/gossip/gossip/agent/agenttest/loopback"
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/node"
+	"github.com/gossip/gossip/agent/internal/node/nodetest"
 	"github.com/gossip/gossip/agent/internal/simulation/clustertest"
 )
 
 func TestLifeOfACluster(t *testing.T) {
 	t.Parallel()
-	agents := agenttest.Cluster(t, "n", 3, func(i int, cfg *agent.Config) {
+	agents := nodetest.Cluster(t, "n", 3, func(i int, cfg *agent.Config) {
 		cfg.Tags["number"] = string(rune('1' + i))
 	})
 	first, second, third := agents[0], agents[1], agents[2]
-	c := agenttest.Dial(t, first)
+	c := nodetest.Dial(t, first)
 	stream, err := c.Stream(t.Context(), "user")
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := agenttest.Dial(t, second).UserEvent(t.Context(), "deploy", []byte("v1"), false); err != nil {
+	if err := nodetest.Dial(t, second).UserEvent(t.Context(), "deploy", []byte("v1"), false); err != nil {
 		t.Fatal(err)
 	}
 	if e, ok := (<-stream.C()).(*api.UserEventRecord); !ok || e.Name != "deploy" || string(e.Payload) != "v1" {
 		t.Errorf("event: got %+v", e)
 	}
-	if err := second.UpdateTags(t.Context(), map[string]string{"number": "two"}, nil); err != nil {
+	if err := second.Session().UpdateTags(t.Context(), map[string]string{"number": "two"}, nil); err != nil {
 		t.Fatal(err)
 	}
-	agenttest.WaitFor(t, first, "new tag of n-2", func(m []api.Member) bool { return clustertest.Member(m, "n-2").Tags["number"] == "two" })
+	nodetest.WaitFor(t, first, "new tag of n-2", func(m []api.Member) bool { return clustertest.Member(m, "n-2").Tags["number"] == "two" })
 
 	if err := third.Leave(t.Context()); err != nil {
 		t.Fatal(err)
@@ -51,17 +53,17 @@ func TestLifeOfACluster(t *testing.T) {
 	if _, err := third.Join(t.Context(), []string{first.GossipAddr()}, false); err == nil || !strings.Contains(err.Error(), "after Leave") {
 		t.Errorf("join after leave: got %v", err)
 	}
-	agenttest.WaitFor(t, first, "n-3 left", func(m []api.Member) bool { return clustertest.Member(m, "n-3").Status == "left" })
-	agenttest.Stop(t, second)
-	agenttest.WaitFor(t, first, "n-2 failed", func(m []api.Member) bool { return clustertest.Member(m, "n-2").Status == "failed" })
+	nodetest.WaitFor(t, first, "n-3 left", func(m []api.Member) bool { return clustertest.Member(m, "n-3").Status == "left" })
+	nodetest.Stop(t, second)
+	nodetest.WaitFor(t, first, "n-2 failed", func(m []api.Member) bool { return clustertest.Member(m, "n-2").Status == "failed" })
 	if err := c.ForceLeave(t.Context(), "n-2", false); err != nil {
 		t.Fatal(err)
 	}
-	agenttest.WaitFor(t, first, "n-2 left", func(m []api.Member) bool { return clustertest.Member(m, "n-2").Status == "left" })
+	nodetest.WaitFor(t, first, "n-2 left", func(m []api.Member) bool { return clustertest.Member(m, "n-2").Status == "left" })
 	if err := c.ForceLeave(t.Context(), "n-2", true); err != nil {
 		t.Fatal(err)
 	}
-	agenttest.WaitFor(t, first, "n-2 forgotten", func(m []api.Member) bool { return clustertest.Member(m, "n-2").Name == "" })
+	nodetest.WaitFor(t, first, "n-2 forgotten", func(m []api.Member) bool { return clustertest.Member(m, "n-2").Name == "" })
 }
 
 func TestQueryIsAnsweredByHandlers(t *testing.T) {
@@ -72,12 +74,12 @@ func TestQueryIsAnsweredByHandlers(t *testing.T) {
 		name = "%SERF_SELF_NAME%"
 		newline = "\r\n"
 	}
-	agents := agenttest.Cluster(t, "q", 3, func(_ int, cfg *agent.Config) {
+	agents := nodetest.Cluster(t, "q", 3, func(_ int, cfg *agent.Config) {
 		cfg.EventHandlers = []string{"query:who=echo " + name}
 	})
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	records, err := agents[0].Query(ctx, api.QueryRequest{Name: "who", RequestAck: true, Timeout: 20 * time.Second})
+	records, err := agents[0].Session().Query(ctx, api.QueryRequest{Name: "who", RequestAck: true, Timeout: 20 * time.Second})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -105,7 +107,7 @@ func TestKeyRotation(t *testing.T) {
 	dir := t.TempDir()
 	oldKey := base64.StdEncoding.EncodeToString([]byte("0123456789abcdef"))
 	newKey := base64.StdEncoding.EncodeToString([]byte("fedcba9876543210"))
-	agents := agenttest.Cluster(t, "k", 2, func(i int, cfg *agent.Config) {
+	agents := nodetest.Cluster(t, "k", 2, func(i int, cfg *agent.Config) {
 		if i == 0 {
 			cfg.EncryptKey = agent.Secret(oldKey)
 			return
@@ -115,7 +117,7 @@ func TestKeyRotation(t *testing.T) {
 			t.Fatal(err)
 		}
 	})
-	c := agenttest.Dial(t, agents[0])
+	c := nodetest.Dial(t, agents[0])
 	steps := []struct {
 		what string
 		do   func() (api.KeyResponse, error)
@@ -150,19 +152,19 @@ func TestKeyRotation(t *testing.T) {
 func TestTagsFileAndReload(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "tags")
-	a := agenttest.Start(t, "a", func(cfg *agent.Config) { cfg.TagsFile = path })
-	if err := a.UpdateTags(t.Context(), map[string]string{"x": "1", "y": "2"}, nil); err != nil {
+	a := nodetest.Start(t, "a", func(cfg *agent.Config) { cfg.TagsFile = path })
+	if err := a.Session().UpdateTags(t.Context(), map[string]string{"x": "1", "y": "2"}, nil); err != nil {
 		t.Fatal(err)
 	}
-	if err := a.UpdateTags(t.Context(), map[string]string{"z": "3"}, []string{"y"}); err != nil {
+	if err := a.Session().UpdateTags(t.Context(), map[string]string{"z": "3"}, []string{"y"}); err != nil {
 		t.Fatal(err)
 	}
 	const want = "{\n  \"x\": \"1\",\n  \"z\": \"3\"\n}"
 	if got, err := os.ReadFile(path); err != nil || string(got) != want {
 		t.Errorf("tags file: got %s, %v, want %s", got, err, want)
 	}
-	agenttest.Stop(t, a)
-	b := agenttest.Start(t, "a", func(cfg *agent.Config) { cfg.TagsFile = path })
+	nodetest.Stop(t, a)
+	b := nodetest.Start(t, "a", func(cfg *agent.Config) { cfg.TagsFile = path })
 	if tags := b.Tags(); len(tags) != 2 || tags["x"] != "1" || tags["z"] != "3" {
 		t.Errorf("tags after a restart: %v", tags)
 	}
@@ -174,7 +176,7 @@ func TestTagsFileAndReload(t *testing.T) {
 	if tags := b.Tags(); len(tags) != 3 || tags["x"] != "1" || tags["w"] != "4" {
 		t.Errorf("tags after a reload: %v; what was set at run time must stay", tags)
 	}
-	if err := b.UpdateTags(t.Context(), map[string]string{"big": strings.Repeat("x", 600)}, nil); err == nil {
+	if err := b.Session().UpdateTags(t.Context(), map[string]string{"big": strings.Repeat("x", 600)}, nil); err == nil {
 		t.Error("tags above the limit were taken")
 	}
 	if tags := b.Tags(); len(tags) != 3 {
@@ -211,12 +213,12 @@ func TestStartErrors(t *testing.T) {
 			cfg := agenttest.Config("x")
 			cfg.Profile = "local" // time-outs of a second
 			tt.change(&cfg)
-			a, err := agent.New(cfg, agent.Options{})
+			a, err := node.New(cfg, node.Options{})
 			if err == nil {
 				err = a.Start(t.Context())
 			}
 			if err == nil {
-				agenttest.Stop(t, a)
+				nodetest.Stop(t, a)
 				t.Fatal("it started")
 			}
 			for _, want := range tt.want {
@@ -238,7 +240,7 @@ func TestDefaultDNSAddressTaken(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _ = taken.Close() }()
-	a := agenttest.Start(t, "a", func(cfg *agent.Config) { cfg.DNSAddr = taken.Addr().String() })
+	a := nodetest.Start(t, "a", func(cfg *agent.Config) { cfg.DNSAddr = taken.Addr().String() })
 	if a.DNSAddr() != "" {
 		t.Errorf("DNS at %s", a.DNSAddr())
 	}
@@ -246,29 +248,29 @@ func TestDefaultDNSAddressTaken(t *testing.T) {
 
 func TestRPCLeaveEndsTheAgent(t *testing.T) {
 	t.Parallel()
-	agents := agenttest.Cluster(t, "l", 2, nil)
-	if err := agenttest.Dial(t, agents[1]).Leave(t.Context()); err != nil {
+	agents := nodetest.Cluster(t, "l", 2, nil)
+	if err := nodetest.Dial(t, agents[1]).Leave(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	<-agents[1].Done()
 	if err := agents[1].Err(); err != nil {
 		t.Error(err)
 	}
-	agenttest.Stop(t, agents[1])
-	agenttest.WaitMembers(t, agents[0], 1, "left")
+	nodetest.Stop(t, agents[1])
+	nodetest.WaitMembers(t, agents[0], 1, "left")
 }
 
 func TestRetryJoin(t *testing.T) {
 	t.Parallel()
 	addr := loopback.Addr(t)
-	a := agenttest.Start(t, "a", func(cfg *agent.Config) {
+	a := nodetest.Start(t, "a", func(cfg *agent.Config) {
 		cfg.RetryJoin, cfg.RetryInterval = []string{addr}, time.Second
 	})
-	b := agenttest.Start(t, "b", func(cfg *agent.Config) { cfg.Bind = addr })
-	agenttest.WaitMembers(t, a, 2, "alive")
-	agenttest.WaitMembers(t, b, 2, "alive")
+	b := nodetest.Start(t, "b", func(cfg *agent.Config) { cfg.Bind = addr })
+	nodetest.WaitMembers(t, a, 2, "alive")
+	nodetest.WaitMembers(t, b, 2, "alive")
 
-	gone := agenttest.Start(t, "c", func(cfg *agent.Config) {
+	gone := nodetest.Start(t, "c", func(cfg *agent.Config) {
 		cfg.RetryJoin, cfg.RetryInterval, cfg.RetryMaxAttempts = []string{"127.0.0.1:1"}, time.Second, 1
 	})
 	<-gone.Done()
@@ -287,7 +289,7 @@ func TestStopDuringJoin(t *testing.T) {
 	cfg := agenttest.Config("a")
 	cfg.Profile = "wan" // time-outs of 30 s
 	cfg.StartJoin = []string{hole.Addr().String()}
-	a, err := agent.New(cfg, agent.Options{})
+	a, err := node.New(cfg, node.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -310,29 +312,29 @@ func TestStopDuringJoin(t *testing.T) {
 func TestSnapshot(t *testing.T) {
 	t.Parallel()
 	path, addr := filepath.Join(t.TempDir(), "snapshot"), loopback.Addr(t)
-	agents := agenttest.Cluster(t, "s", 2, func(i int, cfg *agent.Config) {
+	agents := nodetest.Cluster(t, "s", 2, func(i int, cfg *agent.Config) {
 		if i == 1 {
 			cfg.SnapshotPath, cfg.Bind = path, addr
 		}
 	})
-	if err := agents[0].UserEvent("old", nil, false); err != nil {
+	if err := agents[0].Session().UserEvent("old", nil, false); err != nil {
 		t.Fatal(err)
 	}
 	agenttest.Poll(t, "event in the snapshot", func() bool {
 		data, _ := os.ReadFile(path)
 		return strings.Contains(string(data), "event-clock: 1\n") && strings.Contains(string(data), "alive: s-1 ")
 	}, func() string { data, _ := os.ReadFile(path); return string(data) })
-	agenttest.Stop(t, agents[1])
-	agenttest.WaitMembers(t, agents[0], 1, "failed")
+	nodetest.Stop(t, agents[1])
+	nodetest.WaitMembers(t, agents[0], 1, "failed")
 
-	again := agenttest.Start(t, "s-2", func(cfg *agent.Config) { cfg.SnapshotPath, cfg.Bind = path, addr })
-	stream, err := agenttest.Dial(t, again).Stream(t.Context(), "user")
+	again := nodetest.Start(t, "s-2", func(cfg *agent.Config) { cfg.SnapshotPath, cfg.Bind = path, addr })
+	stream, err := nodetest.Dial(t, again).Stream(t.Context(), "user")
 	if err != nil {
 		t.Fatal(err)
 	}
-	agenttest.WaitMembers(t, again, 2, "alive")
-	agenttest.WaitMembers(t, agents[0], 2, "alive")
-	if err := agents[0].UserEvent("new", nil, false); err != nil {
+	nodetest.WaitMembers(t, again, 2, "alive")
+	nodetest.WaitMembers(t, agents[0], 2, "alive")
+	if err := agents[0].Session().UserEvent("new", nil, false); err != nil {
 		t.Fatal(err)
 	}
 	if e, ok := (<-stream.C()).(*api.UserEventRecord); !ok || e.Name != "new" {
@@ -341,7 +343,7 @@ func TestSnapshot(t *testing.T) {
 	if err := again.Leave(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	agenttest.Stop(t, again)
+	nodetest.Stop(t, again)
 	if data, err := os.ReadFile(path); err != nil || !strings.HasSuffix(string(data), "leave\n") {
 		t.Errorf("snapshot after a leave: %q, %v", data, err)
 	}

@@ -8,35 +8,37 @@ import (
 	"github.com/gossip/gossip/agent"
 	"github.com/gossip/gossip/agent/agenttest"
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/node"
+	"github.com/gossip/gossip/agent/internal/node/nodetest"
 )
 
 // A new agent does not list a member that has failed before, but drains must wait for its load balancer.
 func TestLoadBalancerOfAnUnlistedMember(t *testing.T) {
 	t.Parallel()
-	for name, remove := range map[string]func(t *testing.T, old, joined *agent.Agent, lb string) error{
-		"forget-balancer": func(t *testing.T, _, joined *agent.Agent, lb string) error {
-			_, err := agenttest.Dial(t, joined).BalancerForget(t.Context(), lb)
+	for name, remove := range map[string]func(t *testing.T, old, joined *node.Agent, lb string) error{
+		"forget-balancer": func(t *testing.T, _, joined *node.Agent, lb string) error {
+			_, err := nodetest.Dial(t, joined).BalancerForget(t.Context(), lb)
 			return err
 		},
-		"removed as after a change of its name": func(t *testing.T, old, _ *agent.Agent, lb string) error {
+		"removed as after a change of its name": func(t *testing.T, old, _ *node.Agent, lb string) error {
 			return old.Parts().Cluster.ForceLeave(t.Context(), lb, true)
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			old := agenttest.Cluster(t, "web", 2, nil)[0]
+			old := nodetest.Cluster(t, "web", 2, nil)[0]
 			joining := func(cfg *agent.Config) { cfg.StartJoin = []string{old.GossipAddr()} }
-			lb := agenttest.Start(t, "lb", joining)
-			process := agenttest.Dial(t, lb)
+			lb := nodetest.Start(t, "lb", joining)
+			process := nodetest.Dial(t, lb)
 			go func() {
 				_ = process.ServeBalancer(t.Context(), api.BalancerRequest{Name: "edge", Services: []string{"web"}},
 					func(api.BalancerQuestion) (bool, string) { return true, "" })
 			}()
 			awaitDrain(t, old, "1 load balancer confirms")
-			agenttest.Stop(t, lb)
-			agenttest.WaitMembers(t, old, 1, api.StatusFailed)
+			nodetest.Stop(t, lb)
+			nodetest.WaitMembers(t, old, 1, api.StatusFailed)
 
-			joined := agenttest.Start(t, "new", joining)
+			joined := nodetest.Start(t, "new", joining)
 			awaitDrain(t, joined, "load balancer on lb: its member is not listed")
 			if err := remove(t, old, joined, "lb"); err != nil {
 				t.Fatal(err)
@@ -47,14 +49,14 @@ func TestLoadBalancerOfAnUnlistedMember(t *testing.T) {
 }
 
 // awaitDrain gives an agent the service web, and repeats a forced drain until its output has a text.
-func awaitDrain(t *testing.T, a *agent.Agent, want string) {
+func awaitDrain(t *testing.T, a *node.Agent, want string) {
 	t.Helper()
 	web := api.ServiceRegisterRequest{Definition: []byte(`{"name": "web", "port": 80}`)}
-	if _, err := a.ServiceRegister(t.Context(), web); err != nil {
+	if _, err := a.Session().ServiceRegister(t.Context(), web); err != nil {
 		t.Fatal(err)
 	}
 
-	c, got := agenttest.Dial(t, a), ""
+	c, got := nodetest.Dial(t, a), ""
 	agenttest.Poll(t, want, func() bool {
 		var lines []string
 		req := api.ServiceUpdateRequest{Action: api.UpdateDrain, Force: true}

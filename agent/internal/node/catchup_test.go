@@ -13,6 +13,7 @@ import (
 	"github.com/gossip/gossip/agent"
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/host"
+	"github.com/gossip/gossip/agent/internal/node"
 	"github.com/gossip/gossip/agent/internal/registry/definition"
 	"github.com/gossip/gossip/agent/internal/simulation/clustertest"
 	"github.com/gossip/gossip/agent/internal/simulation/harness"
@@ -68,7 +69,7 @@ func (f *awaiting) boot() {
 		for tick := time.Tick(time.Second); ; {
 			select {
 			case <-tick:
-				_, _ = a.CheckUpdate(f.T.Context(), api.CheckUpdateRequest{ID: "service:web", Status: service.Passing}) // fails during a stop
+				_, _ = a.Session().CheckUpdate(f.T.Context(), api.CheckUpdateRequest{ID: "service:web", Status: service.Passing}) // fails during a stop
 			case <-a.Done():
 				return
 			}
@@ -201,8 +202,8 @@ func TestFailedCandidateIsNotRepeated(t *testing.T) {
 func TestAwaitEntryHandlersNeedsDataDir(t *testing.T) {
 	cfg := agent.DefaultConfig()
 	cfg.Bind, cfg.AwaitEntryHandlers = "127.0.0.1:0", true
-	for _, step := range []func(*agent.Agent, context.Context) error{(*agent.Agent).Check, (*agent.Agent).Start} {
-		a, err := agent.New(cfg, agent.Options{})
+	for _, step := range []func(*node.Agent, context.Context) error{(*node.Agent).Check, (*node.Agent).Start} {
+		a, err := node.New(cfg, node.Options{})
 		if err == nil {
 			err = step(a, t.Context())
 		}

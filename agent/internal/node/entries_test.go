@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent"
-	"github.com/gossip/gossip/agent/agenttest"
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/entries/kv"
 	"github.com/gossip/gossip/agent/internal/node"
+	"github.com/gossip/gossip/agent/internal/node/nodetest"
 	"github.com/gossip/gossip/agent/internal/simulation/clustertest"
 	"github.com/gossip/gossip/agent/internal/simulation/inmemory"
 	"github.com/gossip/gossip/agent/x/invitation"
@@ -95,7 +95,7 @@ func TestServicesOfReapedMember(t *testing.T) {
 			start(i)
 		}
 		b.Sees(3, inmemory.Everyone, time.Minute)
-		if _, err := b.Agents["n2"].ServiceRegister(t.Context(), api.ServiceRegisterRequest{Definition: []byte(`{"name": "web"}`)}); err != nil {
+		if _, err := b.Agents["n2"].Session().ServiceRegister(t.Context(), api.ServiceRegisterRequest{Definition: []byte(`{"name": "web"}`)}); err != nil {
 			t.Fatal(err)
 		}
 		services("web passing")
@@ -170,7 +170,7 @@ func TestOldBackupBringsNoForgottenDeletionBack(t *testing.T) {
 // merges the entries later.
 func TestProbesPassABusyStore(t *testing.T) {
 	t.Parallel()
-	agents := agenttest.Cluster(t, "n", 2, nil)
+	agents := nodetest.Cluster(t, "n", 2, nil)
 	busy, writer := agents[0], agents[1]
 	clustertest.WriteEntry(t, writer, "a", "1")
 	clustertest.WaitEntries(t, busy, "a=1")

@@ -41,7 +41,7 @@ func BenchmarkImportAndJoin(b *testing.B) {
 				first := clustertest.StartAgent(b, network, inmemory.Addr(0), cfg, host.Host{})
 				began := processorTime(b)
 				for rest := writes; len(rest) > 0; rest = rest[1000:] {
-					if _, err := first.KVWrite(b.Context(), api.KVWriteRequest{Writes: rest[:1000]}); err != nil {
+					if _, err := first.Session().KVWrite(b.Context(), api.KVWriteRequest{Writes: rest[:1000]}); err != nil {
 						b.Fatal(err)
 					}
 				}

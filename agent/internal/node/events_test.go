@@ -105,7 +105,7 @@ func TestNewSeedsLoseNoEvent(t *testing.T) {
 		f.Run(p.With(0), 0, 1, 2)
 		f.Put(0, "a=1")
 		f.Down(2)
-		f.Must(f.Nth(0).UserEvent("deploy", nil, false))
+		f.Must(f.Nth(0).Session().UserEvent("deploy", nil, false))
 		f.Run(p.With(1), 2)
 		if events, _ := f.Nth(2).Parts().Backend.As(access.Caller{Level: access.Read}).UserEvents(); len(events) != 1 {
 			t.Errorf("got the events %v", events)
@@ -119,7 +119,7 @@ func TestFirstJoinerRunsNoOldQueries(t *testing.T) {
 		inv, next := f.Invitation("prod", 0), bytes.Repeat([]byte{7}, 32)
 		f.MarkFounder(inv, 0)
 		f.Invite(inv, 0)
-		_, err := f.Nth(0).Query(t.Context(), api.QueryRequest{Name: "restart", Timeout: time.Second})
+		_, err := f.Nth(0).Session().Query(t.Context(), api.QueryRequest{Name: "restart", Timeout: time.Second})
 		f.Must(err)
 		time.Sleep(time.Minute)
 		f.RotateKey(0, inv.Key, next)
@@ -144,7 +144,7 @@ func TestHostThatHasLeftRunsNoEventOfItsAbsence(t *testing.T) {
 		f.Invite(inv, 0, 1, 2)
 		f.Leave(0, 1)
 		send := func(name string) {
-			err := f.Nth(2).UserEvent(name, nil, false)
+			err := f.Nth(2).Session().UserEvent(name, nil, false)
 			f.Must(err)
 			time.Sleep(10 * time.Second)
 		}

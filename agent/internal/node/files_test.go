@@ -12,6 +12,8 @@ import (
 	"github.com/gossip/gossip/agent"
 	"github.com/gossip/gossip/agent/agenttest"
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/node"
+	"github.com/gossip/gossip/agent/internal/node/nodetest"
 	"github.com/gossip/gossip/agent/internal/simulation/harness"
 	"github.com/gossip/gossip/agent/internal/system/wine"
 )
@@ -26,10 +28,10 @@ func TestFilesOfOneAgent(t *testing.T) {
 		t.Run(setting, func(t *testing.T) {
 			t.Parallel()
 			path := filepath.Join(t.TempDir(), "file")
-			first := agenttest.Start(t, "first", func(cfg *agent.Config) { set(cfg, path) })
+			first := nodetest.Start(t, "first", func(cfg *agent.Config) { set(cfg, path) })
 			cfg := agenttest.Config("second")
 			set(&cfg, path)
-			second, err := agent.New(cfg, agent.Options{})
+			second, err := node.New(cfg, node.Options{})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -37,8 +39,8 @@ func TestFilesOfOneAgent(t *testing.T) {
 			if err == nil || !strings.Contains(err.Error(), setting+": "+path+" is in use by agent first (process ") {
 				t.Errorf("Start of a second agent = %v, want that the first uses the file", err)
 			}
-			agenttest.Stop(t, first)
-			agenttest.Start(t, "third", func(cfg *agent.Config) { set(cfg, path) })
+			nodetest.Stop(t, first)
+			nodetest.Start(t, "third", func(cfg *agent.Config) { set(cfg, path) })
 		})
 	}
 }
@@ -58,17 +60,17 @@ func TestDamagedFiles(t *testing.T) {
 			t.Parallel()
 			dir := t.TempDir()
 			tags, snapshot := filepath.Join(dir, "tags"), filepath.Join(dir, "snapshot")
-			peer := agenttest.Start(t, "peer", nil)
+			peer := nodetest.Start(t, "peer", nil)
 			for path, text := range map[string]string{tags: tt.tags, snapshot: "clo\x00\x00\x00alive: peer " + peer.GossipAddr() + "\n"} {
 				if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 					t.Fatal(err)
 				}
 			}
-			a := agenttest.Start(t, "a", func(cfg *agent.Config) { cfg.TagsFile, cfg.SnapshotPath = tags, snapshot })
+			a := nodetest.Start(t, "a", func(cfg *agent.Config) { cfg.TagsFile, cfg.SnapshotPath = tags, snapshot })
 			if got := a.Tags(); !maps.Equal(got, tt.want) {
 				t.Errorf("tags %v, want %v", got, tt.want)
 			}
-			agenttest.WaitMembers(t, a, 2, "alive")
+			nodetest.WaitMembers(t, a, 2, "alive")
 		})
 	}
 }
@@ -76,17 +78,17 @@ func TestDamagedFiles(t *testing.T) {
 func TestDataDirOfOneAgent(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	agenttest.Start(t, "twin", func(cfg *agent.Config) { cfg.DataDir = dir })
+	nodetest.Start(t, "twin", func(cfg *agent.Config) { cfg.DataDir = dir })
 	cfg := agenttest.Config("twin")
 	cfg.DataDir = dir
-	second, err := agent.New(cfg, agent.Options{})
+	second, err := node.New(cfg, node.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
 	if err := second.Start(t.Context()); err == nil || !strings.Contains(err.Error(), "is in use by agent twin (process ") {
 		t.Errorf("Start of a second agent = %v, want that the first uses the directory", err)
 	}
-	agenttest.Start(t, "other", func(cfg *agent.Config) { cfg.DataDir = dir })
+	nodetest.Start(t, "other", func(cfg *agent.Config) { cfg.DataDir = dir })
 }
 
 // An agent that ran without its saved data would end a maintenance, and withdraw its services.
@@ -99,7 +101,7 @@ func TestUnusableFolderWithDataStopsTheStart(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	a, err := agent.New(cfg, agent.Options{})
+	a, err := node.New(cfg, node.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -116,7 +118,7 @@ func TestDataDirOnAMissingDiskStopsTheStart(t *testing.T) {
 	if err := os.Symlink(filepath.Join(t.TempDir(), "missing"), cfg.DataDir); err != nil {
 		t.Skip(err)
 	}
-	a, err := agent.New(cfg, agent.Options{})
+	a, err := node.New(cfg, node.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -138,14 +140,14 @@ func TestDataDirThatCannotBeUsed(t *testing.T) {
 		cfg := agenttest.Config(name)
 		cfg.DataDir = path
 		log := &harness.Buffer{}
-		a, err := agent.New(cfg, agent.Options{LogOutput: log})
+		a, err := node.New(cfg, node.Options{LogOutput: log})
 		if err != nil {
 			t.Fatal(err)
 		}
 		if err := a.Start(t.Context()); err != nil {
 			t.Fatalf("agent %s with the data directory %s does not start: %v", name, path, err)
 		}
-		c, ctx := agenttest.Dial(t, a), t.Context()
+		c, ctx := nodetest.Dial(t, a), t.Context()
 		written, err := c.KVWrite(ctx, api.KVWrite{Key: "k"})
 		report, doctorErr := c.Doctor(ctx, api.DoctorRequest{})
 		for what, got := range map[string]any{
@@ -158,7 +160,7 @@ func TestDataDirThatCannotBeUsed(t *testing.T) {
 				t.Errorf("agent %s, %s: got %v", name, what, got)
 			}
 		}
-		agenttest.Stop(t, a)
+		nodetest.Stop(t, a)
 		if n := strings.Count(log.String(), "will forget its cluster"); n != 1 {
 			t.Errorf("agent %s with the data directory %s logs %d warnings, want 1:\n%s", name, path, n, log)
 		}
@@ -175,12 +177,12 @@ func TestFilesThatCannotBeRead(t *testing.T) {
 		if err := os.MkdirAll(path, 0o700); err != nil { // also root cannot read a folder
 			t.Fatal(err)
 		}
-		a, err := agent.New(cfg, agent.Options{})
+		a, err := node.New(cfg, node.Options{})
 		if err != nil {
 			t.Fatal(err)
 		}
 		if err = a.Start(t.Context()); err == nil {
-			agenttest.Stop(t, a)
+			nodetest.Stop(t, a)
 		}
 		if _, missing := os.Stat(path); missing != nil || !strings.Contains(fmt.Sprint(err), path) {
 			t.Errorf("%s: the start returns %v; the file: %v", name, err, missing)

@@ -57,7 +57,7 @@ func (f *handling) handle(command string, _ []string, payload []byte) error {
 // send sends an event for each payload from host 0, and lets them arrive.
 func (f *handling) send(name string, payloads ...string) {
 	for _, payload := range payloads {
-		f.Must(f.Nth(0).UserEvent(name, []byte(payload), true))
+		f.Must(f.Nth(0).Session().UserEvent(name, []byte(payload), true))
 	}
 	time.Sleep(500 * time.Millisecond)
 }
@@ -130,8 +130,8 @@ func TestStopRunsTheQueueAndSavesTheRest(t *testing.T) {
 func TestStopRunsHeldEvents(t *testing.T) {
 	withHandling(t, func(f *handling) {
 		f.boot("user:purge=1s")
-		f.Must(f.Nth(1).UserEvent("purge", []byte("a"), true))
-		f.Must(f.Nth(1).UserEvent("purge", []byte("b"), true))
+		f.Must(f.Nth(1).Session().UserEvent("purge", []byte("a"), true))
+		f.Must(f.Nth(1).Session().UserEvent("purge", []byte("b"), true))
 		time.Sleep(10 * time.Millisecond)
 		f.expectStarted("while they are held", "")
 

@@ -20,6 +20,7 @@ import (
 	"github.com/gossip/gossip/agent"
 	"github.com/gossip/gossip/agent/internal/entries/kv"
 	"github.com/gossip/gossip/agent/internal/host"
+	"github.com/gossip/gossip/agent/internal/node"
 	"github.com/gossip/gossip/agent/internal/simulation/inmemory"
 	"github.com/gossip/gossip/agent/internal/simulation/simnet"
 	"github.com/gossip/gossip/agent/internal/view"
@@ -116,10 +117,10 @@ func memberlistMessage(kind byte, values ...any) []byte {
 
 // startIdle returns when an agent has joined members with one service each, and has nothing left to
 // gossip.
-func startIdle(tb testing.TB, members int) (*agent.Agent, *echo) {
+func startIdle(tb testing.TB, members int) (*node.Agent, *echo) {
 	cfg := agent.DefaultConfig()
 	cfg.NodeName, cfg.Bind = echoName(0), inmemory.Addr(0).String()
-	a, err := agent.New(cfg, agent.Options{})
+	a, err := node.New(cfg, node.Options{})
 	if err != nil {
 		tb.Fatal(err)
 	}

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent"
-	"github.com/gossip/gossip/agent/agenttest"
 	"github.com/gossip/gossip/agent/agenttest/loopback"
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/node/nodetest"
 	"github.com/gossip/gossip/agent/internal/simulation/clustertest"
 	"github.com/gossip/gossip/agent/internal/simulation/harness"
 )
@@ -42,9 +42,9 @@ func TestDefaultPortsAreTaken(t *testing.T) {
 	}
 
 	stopConsul := startConsul()
-	a := agenttest.Start(t, "a", func(cfg *agent.Config) { cfg.DNSAddr, cfg.HTTPAddr = dnsAddr, httpAddr })
+	a := nodetest.Start(t, "a", func(cfg *agent.Config) { cfg.DNSAddr, cfg.HTTPAddr = dnsAddr, httpAddr })
 	wantFaults := func(want ...string) error {
-		report, err := a.Doctor(t.Context(), api.DoctorRequest{Node: "a"})
+		report, err := a.Session().Doctor(t.Context(), api.DoctorRequest{Node: "a"})
 		var got []string
 		for _, f := range report.Local {
 			if f.Level == api.LevelFault {

@@ -185,9 +185,9 @@ func (p *tappedPair) replicates(key string, size int) {
 	p.Helper()
 	value := make([]byte, size)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(value)
-	p.must(p.peer.KVWrite(p.Context(), api.KVWriteRequest{Writes: []api.KVWrite{{Key: key, Value: value}}}))
+	p.must(p.peer.Session().KVWrite(p.Context(), api.KVWriteRequest{Writes: []api.KVWrite{{Key: key, Value: value}}}))
 	harness.Eventually(p, func() error {
-		list, err := p.agent.KVList(p.Context(), api.KVListRequest{Key: key})
+		list, err := p.agent.Session().KVList(p.Context(), api.KVListRequest{Key: key})
 		if err == nil && len(list.Entries) != 1 {
 			err = fmt.Errorf("the agent lacks %s", key)
 		}
@@ -199,16 +199,16 @@ func (p *tappedPair) replicates(key string, size int) {
 func (p *tappedPair) record() (list []message) {
 	ctx := p.Context()
 	p.must(p.agent.Join(ctx, []string{inmemory.Addr(1).String()}, false))
-	p.must(nil, p.peer.UpdateTags(ctx, map[string]string{"svc:cache": "11211"}, nil))
-	p.must(nil, p.peer.UserEvent("deploy", []byte("v2"), false))
-	p.must(p.peer.ServiceRegister(ctx, api.ServiceRegisterRequest{Definition: []byte(`{"name": "web", "port": 80, "check": {"ttl": "1m"}}`)}))
+	p.must(nil, p.peer.Session().UpdateTags(ctx, map[string]string{"svc:cache": "11211"}, nil))
+	p.must(nil, p.peer.Session().UserEvent("deploy", []byte("v2"), false))
+	p.must(p.peer.Session().ServiceRegister(ctx, api.ServiceRegisterRequest{Definition: []byte(`{"name": "web", "port": 80, "check": {"ttl": "1m"}}`)}))
 	p.replicates("small", 10)
 	p.replicates("large", 1500)
-	p.must(p.peer.Query(ctx, api.QueryRequest{Name: "load", RequestAck: true, FilterTags: map[string]string{"role": ".*"}}))
-	p.must(p.peer.Keys(ctx, api.CommandListKeys, ""))
-	p.must(p.peer.KVStatus(ctx, api.KVStatusRequest{Key: "small"}))
-	p.must(p.peer.Why(ctx, api.WhyRequest{Node: inmemory.Name(0)}))
-	p.must(p.peer.Doctor(ctx, api.DoctorRequest{}))
+	p.must(p.peer.Session().Query(ctx, api.QueryRequest{Name: "load", RequestAck: true, FilterTags: map[string]string{"role": ".*"}}))
+	p.must(p.peer.Session().Keys(ctx, api.CommandListKeys, ""))
+	p.must(p.peer.Session().KVStatus(ctx, api.KVStatusRequest{Key: "small"}))
+	p.must(p.peer.Session().Why(ctx, api.WhyRequest{Node: inmemory.Name(0)}))
+	p.must(p.peer.Session().Doctor(ctx, api.DoctorRequest{}))
 	p.must(nil, p.peer.Leave(ctx))
 
 	kinds := map[string]message{}
@@ -267,7 +267,7 @@ func (p *tappedPair) survives(d time.Duration) {
 		p.Fatalf("the agent has ended: %v", p.agent.Err())
 	case <-time.After(d):
 	}
-	p.must(nil, p.agent.UserEvent("alive", nil, false))
+	p.must(nil, p.agent.Session().UserEvent("alive", nil, false))
 }
 
 func recorded(t *testing.T) (list []message) {

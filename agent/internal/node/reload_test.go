@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"github.com/gossip/gossip/agent"
-	"github.com/gossip/gossip/agent/agenttest"
 	"github.com/gossip/gossip/agent/internal/config"
+	"github.com/gossip/gossip/agent/internal/node/nodetest"
 )
 
 func TestFailedReloadTellsWhatIsInUse(t *testing.T) {
@@ -19,11 +19,11 @@ func TestFailedReloadTellsWhatIsInUse(t *testing.T) {
 		t.Fatal(err)
 	}
 	var next agent.Config
-	a := agenttest.Start(t, "reloaded", func(cfg *agent.Config) {
+	a := nodetest.Start(t, "reloaded", func(cfg *agent.Config) {
 		next = cfg.Clone()
 		cfg.TagsFile = filepath.Join(dir, "tags.json")
 	})
-	if err := a.UpdateTags(t.Context(), map[string]string{"a": strings.Repeat("x", 300)}, nil); err != nil {
+	if err := a.Session().UpdateTags(t.Context(), map[string]string{"a": strings.Repeat("x", 300)}, nil); err != nil {
 		t.Fatal(err)
 	}
 	next.EventHandlers = []string{"user:new=true"}

@@ -4,22 +4,23 @@ import (
 	"testing"
 
 	"github.com/gossip/gossip/agent"
-	"github.com/gossip/gossip/agent/agenttest"
 	"github.com/gossip/gossip/agent/agenttest/loopback"
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/node"
+	"github.com/gossip/gossip/agent/internal/node/nodetest"
 )
 
 func TestStatAlone(t *testing.T) {
 	t.Parallel()
-	expect := func(situation string, a *agent.Agent, want string) {
+	expect := func(situation string, a *node.Agent, want string) {
 		t.Helper()
 		if got := a.Stats()["gossip"][api.StatAlone]; got != want {
 			t.Errorf("%s: alone is %q, want %s", situation, got, want)
 		}
 	}
 
-	a := agenttest.Start(t, "a", nil)
-	c := agenttest.Dial(t, a)
+	a := nodetest.Start(t, "a", nil)
+	c := nodetest.Dial(t, a)
 	expect("after the start", a, "true")
 
 	if _, err := c.JoinWith(t.Context(), api.JoinRequest{Existing: []string{loopback.Addr(t)}}); err == nil {
@@ -27,16 +28,16 @@ func TestStatAlone(t *testing.T) {
 	}
 	expect("after a failed join", a, "true")
 
-	b := agenttest.Start(t, "b", func(cfg *agent.Config) { cfg.StartJoin = []string{a.GossipAddr()} })
-	agenttest.WaitMembers(t, a, 2, api.StatusAlive)
+	b := nodetest.Start(t, "b", func(cfg *agent.Config) { cfg.StartJoin = []string{a.GossipAddr()} })
+	nodetest.WaitMembers(t, a, 2, api.StatusAlive)
 	expect("with a member", a, "false")
 
-	if err := agenttest.Dial(t, b).Leave(t.Context()); err != nil {
+	if err := nodetest.Dial(t, b).Leave(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	agenttest.WaitMembers(t, a, 1, api.StatusAlive)
+	nodetest.WaitMembers(t, a, 1, api.StatusAlive)
 	expect("after that member has left", a, "false")
 
-	seeded := agenttest.Start(t, "c", func(cfg *agent.Config) { cfg.RetryJoin = []string{loopback.Addr(t)} })
+	seeded := nodetest.Start(t, "c", func(cfg *agent.Config) { cfg.RetryJoin = []string{loopback.Addr(t)} })
 	expect("with a silent seed", seeded, "false")
 }

@@ -91,7 +91,7 @@ func TestRevokedTokenDoesNotReturnWithAHost(t *testing.T) {
 		f.Must(err)
 		f.Down(2)
 		time.Sleep(time.Minute)
-		_, err = f.Nth(0).KVFreeze(t.Context(), api.KVFreezeRequest{Frozen: true})
+		_, err = f.Nth(0).Session().KVFreeze(t.Context(), api.KVFreezeRequest{Frozen: true})
 		f.Must(err)
 		if resp := f.revoke(0, "ci"); resp.Incomplete != "" || !strings.Contains(strings.Join(resp.Warnings, ""), inmemory.Name(2)) {
 			t.Errorf("got %+v", resp)
@@ -135,7 +135,7 @@ func TestTokensInAPartition(t *testing.T) {
 		}
 		// A writer whose clock is a month ahead has missed the revocation, and writes the token again.
 		ahead := *f.Nth(2).Parts().KV.Stored(kv.TokenPrefix + "a")
-		list, err := f.Nth(2).KVList(t.Context(), api.KVListRequest{Key: ahead.Key, Stale: true})
+		list, err := f.Nth(2).Session().KVList(t.Context(), api.KVListRequest{Key: ahead.Key, Stale: true})
 		f.Must(err)
 		written, err := kv.New(kv.Config{Writer: "ahead"}).WriteReserved(time.Now().AddDate(0, 1, 0), kv.Write{Key: ahead.Key, Value: list.Entries[0].Value})
 		f.Must(err)

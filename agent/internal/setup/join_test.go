@@ -9,17 +9,17 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent"
-	"github.com/gossip/gossip/agent/agenttest"
+	"github.com/gossip/gossip/agent/internal/node/nodetest"
 	"github.com/gossip/gossip/agent/x/invitation"
 )
 
 func TestSeedsAreAsked(t *testing.T) {
 	t.Parallel()
-	a := agenttest.Start(t, "seed", func(cfg *agent.Config) {
+	a := nodetest.Start(t, "seed", func(cfg *agent.Config) {
 		cfg.Datacenter = "eu"
 		cfg.Cluster, cfg.EncryptKey = "prod", agent.Secret(base64.StdEncoding.EncodeToString(key(1)))
 	})
-	plain := agenttest.Start(t, "plain", func(cfg *agent.Config) { cfg.Cluster = "prod" })
+	plain := nodetest.Start(t, "plain", func(cfg *agent.Config) { cfg.Cluster = "prod" })
 	silent, err := net.Listen("tcp", "127.0.0.1:0")
 	check(t, err)
 	t.Cleanup(func() { _ = silent.Close() })

@@ -13,22 +13,22 @@ import (
 	"testing"
 	"time"
 
-	"github.com/gossip/gossip/agent"
 	"github.com/gossip/gossip/agent/agenttest/loopback"
 	"github.com/gossip/gossip/agent/client"
 	"github.com/gossip/gossip/agent/internal/config"
+	"github.com/gossip/gossip/agent/internal/node"
 	"github.com/gossip/gossip/agent/internal/system/osservice"
 )
 
 // testAgent is a real agent in this process, which stands for the process of a service.
-type testAgent struct{ running *agent.Agent }
+type testAgent struct{ running *node.Agent }
 
 func (a *testAgent) run(configDir string) error {
 	cfg, _, err := config.LoadOrigins(configDir)
 	if err != nil {
 		return err
 	}
-	started, err := agent.New(cfg, agent.Options{})
+	started, err := node.New(cfg, node.Options{})
 	if err != nil {
 		return err
 	}

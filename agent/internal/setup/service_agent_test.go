@@ -5,9 +5,10 @@ import (
 	"net/http"
 	"testing"
 
-	"github.com/gossip/gossip/agent"
 	"github.com/gossip/gossip/agent/agenttest"
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/node"
+	"github.com/gossip/gossip/agent/internal/node/nodetest"
 )
 
 // pendingRestart is the program of an agent in whose files kv_limit has changed.
@@ -22,12 +23,12 @@ func TestReloadWhileASettingWaitsForARestart(t *testing.T) {
 	t.Parallel()
 	cfg := agenttest.Config("a")
 	cfg.HTTPAddr = "127.0.0.1:0"
-	a, err := agent.New(cfg, agent.Options{Reloader: pendingRestart{}})
+	a, err := node.New(cfg, node.Options{Reloader: pendingRestart{}})
 	check(t, err)
 	check(t, a.Start(t.Context()))
-	defer agenttest.Stop(t, a)
+	defer nodetest.Stop(t, a)
 
-	local := LocalAgent{Client: agenttest.Dial(t, a)}
+	local := LocalAgent{Client: nodetest.Dial(t, a)}
 	check(t, local.reload(t.Context()))
 
 	req, err := http.NewRequestWithContext(t.Context(), http.MethodPut, "http://"+a.HTTPAddr().String()+"/v1/agent/reload", nil)

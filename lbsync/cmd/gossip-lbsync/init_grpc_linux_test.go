@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/lbsync/internal/lbtest"
+
+	"github.com/gossip/gossip/agent/agenttest"
 )
 
 func onlyHTTP2() *http.Protocols {
@@ -29,7 +31,7 @@ func (s initSite) offerHTTP2(service string, handler http.HandlerFunc) {
 	server.Start()
 	s.Cleanup(server.Close)
 	_, port, _ := net.SplitHostPort(server.Listener.Addr().String())
-	if err := s.agent.UpdateTags(s.Context(), map[string]string{"svc:" + service: port}, nil); err != nil {
+	if err := agenttest.Client(s.T, s.agent).UpdateTags(s.Context(), map[string]string{"svc:" + service: port}, nil); err != nil {
 		s.Fatal(err)
 	}
 }

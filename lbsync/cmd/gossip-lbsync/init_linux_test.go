@@ -45,7 +45,7 @@ func newInitSite(t *testing.T) initSite {
 		"svc:broken": port(broken.Listener.Addr().String()), "svc:closed": port(lbtest.FreeAddr(t, "127.0.0.1"))}
 	a := agenttest.Start(t, "init-1", nil)
 	s.agent = a
-	if err := a.UpdateTags(t.Context(), tags, nil); err != nil {
+	if err := agenttest.Client(t, a).UpdateTags(t.Context(), tags, nil); err != nil {
 		t.Fatal(err)
 	}
 	text := fmt.Sprintf("state_dir = %q\nsource \"gossip\" {\n  address = %q\n  settle = \"100ms\"\n}\n", filepath.Join(dir, "state"), a.RPCAddr())

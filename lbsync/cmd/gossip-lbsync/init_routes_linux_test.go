@@ -16,6 +16,8 @@ import (
 
 	"github.com/gossip/gossip/lbsync/internal/lbtest"
 	"github.com/gossip/gossip/lbsync/internal/setup"
+
+	"github.com/gossip/gossip/agent/agenttest"
 )
 
 // frontSite is a load balancer whose services web and api answer with what they get.
@@ -48,7 +50,7 @@ func forBothBalancers(t *testing.T, test func(frontSite)) {
 }
 
 func (s initSite) offer(service, addr string) {
-	if err := s.agent.UpdateTags(s.Context(), map[string]string{"svc:" + service: fmt.Sprint(portOf(addr))}, nil); err != nil {
+	if err := agenttest.Client(s.T, s.agent).UpdateTags(s.Context(), map[string]string{"svc:" + service: fmt.Sprint(portOf(addr))}, nil); err != nil {
 		s.Fatal(err)
 	}
 }

@@ -52,10 +52,10 @@ func (s initSite) addWeb(name string, handler http.HandlerFunc) {
 
 func (s initSite) join(name, port string) {
 	a := agenttest.Start(s.T, name, nil)
-	if err := a.UpdateTags(s.Context(), map[string]string{"svc:web": port}, nil); err != nil {
+	if err := agenttest.Client(s.T, a).UpdateTags(s.Context(), map[string]string{"svc:web": port}, nil); err != nil {
 		s.Fatal(err)
 	}
-	if _, err := a.Join(s.Context(), []string{s.agent.GossipAddr()}, false); err != nil {
+	if _, err := agenttest.Client(s.T, a).Join(s.Context(), []string{s.agent.GossipAddr()}, false); err != nil {
 		s.Fatal(err)
 	}
 }
@@ -96,7 +96,7 @@ func TestInitSurvivesBadRequest(t *testing.T) {
 					_, _ = io.WriteString(w, name)
 				})
 			}
-			if err := s.agent.UpdateTags(t.Context(), nil, []string{"svc:web"}); err != nil {
+			if err := agenttest.Client(t, s.agent).UpdateTags(t.Context(), nil, []string{"svc:web"}); err != nil {
 				t.Fatal(err)
 			}
 			for _, name := range names {

@@ -58,10 +58,10 @@ target "template" "list" {
 	})
 	follows := func(port string) {
 		t.Helper()
-		if err := a.UpdateTags(ctx, map[string]string{"svc:web": port}, nil); err != nil {
+		if err := agenttest.Client(t, a).UpdateTags(ctx, map[string]string{"svc:web": port}, nil); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := a.KVWrite(ctx, api.KVWriteRequest{Writes: []api.KVWrite{{Key: "note", Value: []byte(port)}}}); err != nil {
+		if _, err := agenttest.Client(t, a).KVWrite(ctx, api.KVWrite{Key: "note", Value: []byte(port)}); err != nil {
 			t.Fatal(err)
 		}
 		lbtest.Eventually(t, func() error {
@@ -126,7 +126,7 @@ target "template" "list" {
 	})
 
 	for _, port := range []string{"81", "82"} {
-		if err := a.UpdateTags(ctx, map[string]string{"svc:web": port}, nil); err != nil {
+		if err := agenttest.Client(t, a).UpdateTags(ctx, map[string]string{"svc:web": port}, nil); err != nil {
 			t.Fatal(err)
 		}
 		lbtest.Eventually(t, func() error {

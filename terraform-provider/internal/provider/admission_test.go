@@ -81,7 +81,7 @@ func startFounder(t *testing.T) *agent.Agent {
 
 func awaitSynced(t *testing.T, a *agent.Agent) {
 	t.Helper()
-	agenttest.Poll(t, "a complete view", func() bool { return a.Confidence().Synced }, func() string { return a.Confidence().Evidence })
+	agenttest.Poll(t, "a complete view", func() bool { return agenttest.Confidence(a).Synced }, func() string { return agenttest.Confidence(a).Evidence })
 }
 
 // seededBy makes an agent wait for a seed.

@@ -71,7 +71,7 @@ func TestRegisteredServices(t *testing.T) {
 		}
 	}
 	for _, request := range []api.ServiceMaintenanceRequest{{ID: "api-4", On: true}, {ID: "api-5", On: true, Drain: true}} {
-		if _, err := cluster[1].ServiceMaintenance(t.Context(), request); err != nil {
+		if err := agenttest.Client(t, cluster[1]).ServiceMaintenance(t.Context(), request); err != nil {
 			t.Fatal(err)
 		}
 	}

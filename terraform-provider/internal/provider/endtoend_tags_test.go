@@ -54,13 +54,13 @@ func TestTagsChangeTheirResource(t *testing.T) {
 		if want == nil {
 			want = map[string]string{"dc": "east", "svc:web": "8080"}
 		}
-		if got := node.Tags(); !maps.Equal(got, want) || !strings.Contains(out, "Apply complete!") {
+		if got := agenttest.Tags(node); !maps.Equal(got, want) || !strings.Contains(out, "Apply complete!") {
 			t.Errorf("%s: the tags are %v, want %v:\n%s", tt.name, got, want, out)
 		}
 		w.Run(t, "plan", "-detailed-exitcode") // fails if there is any change
 	}
 	w.Run(t, "destroy", "-auto-approve")
-	if got := node.Tags(); got["dc"] != "east" {
+	if got := agenttest.Tags(node); got["dc"] != "east" {
 		t.Errorf("destroying removed a tag of the agent's configuration: %v", got)
 	}
 }

@@ -35,7 +35,7 @@ func siteAt(name, address string) agent.Site {
 
 func failWeb(t *testing.T, a *agent.Agent) {
 	t.Helper()
-	if _, err := a.CheckUpdate(t.Context(), api.CheckUpdateRequest{ID: "c", Status: service.Critical}); err != nil {
+	if err := agenttest.Client(t, a).CheckUpdate(t.Context(), api.CheckUpdateRequest{ID: "c", Status: service.Critical}); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -158,7 +158,7 @@ func TestFailover(t *testing.T) {
 	s.awaitWeb(failover, "[us/a ap/b@ap] [10.1.0.1:80]")
 	s.expectWeb(`"failover": false`, "[] []")
 	expectByNode("10.1.0.1")
-	if _, err := eu.CheckUpdate(t.Context(), api.CheckUpdateRequest{ID: "c", Status: service.Passing}); err != nil {
+	if err := agenttest.Client(t, eu).CheckUpdate(t.Context(), api.CheckUpdateRequest{ID: "c", Status: service.Passing}); err != nil {
 		t.Fatal(err)
 	}
 	s.awaitWeb(failover, "[eu/a us/a ap/b@ap] [10.1.0.1:80]")

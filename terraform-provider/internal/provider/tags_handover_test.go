@@ -54,7 +54,7 @@ func TestTagsOfARefusedRename(t *testing.T) {
 			if !strings.Contains(errs.String(), "another value: dc=east") || len(c.state) > 0 {
 				t.Fatalf("want a refusal and an empty state, got %q and %v", &errs, c.state)
 			}
-			if got := a.Tags()["role"]; got != tt.want {
+			if got := agenttest.Tags(a)["role"]; got != tt.want {
 				t.Errorf("the role is %q, want %q", got, tt.want)
 			}
 			if warned := strings.Contains(c.warnings.String(), "still has role="+tt.want); warned != (tt.want != "") {

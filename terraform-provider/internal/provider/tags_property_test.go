@@ -160,7 +160,7 @@ func (s *sequence) apply(i int, blocks map[string]block) string {
 		b.replace = false
 		blocks[name] = b
 	}
-	s.note("  tags %v, errors %q", s.agent.Tags(), errs)
+	s.note("  tags %v, errors %q", agenttest.Tags(s.agent), errs)
 	return errs
 }
 
@@ -273,7 +273,7 @@ func (s *sequence) end() {
 			s.t.Error("destroying failed:", errs)
 		}
 	}
-	tags := maps.Clone(s.agent.Tags())
+	tags := maps.Clone(agenttest.Tags(s.agent))
 	if tags["dc"] == "" {
 		s.t.Error("the tag dc of the agent's configuration is gone")
 	}

@@ -17,12 +17,12 @@ import (
 
 	"github.com/coreos/go-systemd/v22/daemon"
 
-	"github.com/gossip/gossip/agent"
 	"github.com/gossip/gossip/agent/internal/cli"
 	"github.com/gossip/gossip/agent/internal/cluster"
 	"github.com/gossip/gossip/agent/internal/config"
 	"github.com/gossip/gossip/agent/internal/host"
 	"github.com/gossip/gossip/agent/internal/logs/telemetry"
+	"github.com/gossip/gossip/agent/internal/node"
 	"github.com/gossip/gossip/agent/internal/system/fdstore"
 	"github.com/gossip/gossip/agent/internal/system/osservice"
 	"github.com/gossip/gossip/agent/x/logqueue"
@@ -98,7 +98,7 @@ type process struct {
 	*cli.Env
 	src     *config.Source
 	cfg     config.Config // the settings in use; a reload replaces them
-	agent   *agent.Agent
+	agent   *node.Agent
 	signals chan os.Signal
 	reloads reloads
 	service *service // nil unless this is the service of 'join -service'
@@ -160,7 +160,7 @@ func runAgent(ctx context.Context, c *cli.Env, src *config.Source, svc *service,
 	if !check {
 		p.printStatus("Starting gossip agent...")
 	}
-	p.agent, err = agent.New(cfg, agent.Options{
+	p.agent, err = node.New(cfg, node.Options{
 		LogOutput: p.logOutput(),
 		HoldLog:   true,
 		Version:   c.Build().Version,
@@ -283,7 +283,7 @@ func (p *process) start(ctx context.Context) error {
 			return p.end(cli.ErrStopped)
 		}
 		return cli.ErrStopped
-	case errors.Is(err, agent.ErrSyslog):
+	case errors.Is(err, node.ErrSyslog):
 		return fatal("", err)
 	case err != nil:
 		return fatal("Failed to start the gossip agent: ", p.addTagOrigins(err))

@@ -51,7 +51,7 @@ type reloadResult struct {
 	err  error
 }
 
-// Reload implements agent.Reloader.
+// Reload implements node.Reloader.
 func (requests reloads) Reload(ctx context.Context) (api.ReloadResponse, error) {
 	reply := make(chan reloadResult, 1)
 	select {

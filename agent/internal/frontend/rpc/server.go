@@ -128,7 +128,7 @@ func (s *Server) Serve(l net.Listener) error {
 		switch {
 		case err == nil:
 			pause = 0
-			s.accept(nc)
+			s.ServeConn(nc)
 			continue
 		case s.ctx.Err() != nil:
 			return nil
@@ -175,9 +175,9 @@ func (s *Server) untrack(l net.Listener) {
 	s.wg.Done()
 }
 
-// accept starts the goroutine of a new connection. If there is no room, the client gets an error that
-// names the limits. If too many clients wait for that error already, the connection is just closed.
-func (s *Server) accept(nc net.Conn) {
+// ServeConn starts the goroutine of a new connection. If there is no room, the client gets an error
+// that names the limits. If too many clients wait for that error already, the connection is closed.
+func (s *Server) ServeConn(nc net.Conn) {
 	metrics.IncrCounter([]string{"agent", "ipc", "accept"}, 1)
 	c := newConn(s, nc)
 

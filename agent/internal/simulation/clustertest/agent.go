@@ -14,12 +14,13 @@ import (
 	"github.com/gossip/gossip/agent/client"
 	"github.com/gossip/gossip/agent/internal/entries/kv"
 	"github.com/gossip/gossip/agent/internal/host"
+	"github.com/gossip/gossip/agent/internal/node"
 	"github.com/gossip/gossip/agent/internal/simulation/simnet"
 )
 
 // Agent is an agent in virtual time. Its RPC and HTTP ports are in memory.
 type Agent struct {
-	*agent.Agent
+	*node.Agent
 
 	tb      testing.TB
 	sockets *simnet.Loopback
@@ -46,7 +47,7 @@ func StartOnHost(tb testing.TB, cfg agent.Config, on host.Host) *Agent {
 		on.Sockets = new(simnet.Loopback)
 	}
 
-	a, err := agent.New(cfg, agent.Options{})
+	a, err := node.New(cfg, node.Options{})
 	if err != nil {
 		tb.Fatal(err)
 	}
@@ -95,7 +96,7 @@ func (a *Agent) Stored() map[string]string {
 	for _, prefix := range []string{"", "_", kv.TokenPrefix} {
 		req := api.KVListRequest{Key: prefix, Prefix: true, Export: true, Stale: true}
 		for more := true; more; {
-			page, err := a.KVList(a.tb.Context(), req)
+			page, err := a.Session().KVList(a.tb.Context(), req)
 			a.must(err)
 			for _, e := range page.Entries {
 				values[e.Key] = string(e.Value)

@@ -17,7 +17,7 @@ import (
 func (c *Cluster) Write(at, key, value string) {
 	c.T.Helper()
 	w := api.KVWrite{Key: key, Value: []byte(value), Delete: value == ""}
-	if _, err := c.Agents[at].KVWrite(c.T.Context(), api.KVWriteRequest{Writes: []api.KVWrite{w}, NoWait: true}); err != nil {
+	if _, err := c.Agents[at].Session().KVWrite(c.T.Context(), api.KVWriteRequest{Writes: []api.KVWrite{w}, NoWait: true}); err != nil {
 		c.T.Fatalf("write %s on %s: %v", key, at, err)
 	}
 }

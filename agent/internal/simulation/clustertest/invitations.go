@@ -72,7 +72,7 @@ func (f Fleet) Found(host int, req api.ClusterFoundRequest, want bool) {
 // RotateKey replaces the gossip key of a host's cluster.
 func (f Fleet) RotateKey(host int, old, next []byte) {
 	for i, command := range []string{api.CommandInstallKey, api.CommandUseKey, api.CommandRemoveKey} {
-		_, err := f.Nth(host).Keys(f.T.Context(), command, base64.StdEncoding.EncodeToString([][]byte{next, next, old}[i]))
+		_, err := f.Nth(host).Session().Keys(f.T.Context(), command, base64.StdEncoding.EncodeToString([][]byte{next, next, old}[i]))
 		f.Must(err)
 	}
 }

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/gossip/gossip/agent"
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/node"
 	"github.com/gossip/gossip/agent/internal/simulation/harness"
 )
 
@@ -23,9 +23,9 @@ func Member(members []api.Member, name string) api.Member {
 }
 
 // WriteEntry writes an entry, which must not stay unsaved, and returns it.
-func WriteEntry(t *testing.T, a *agent.Agent, key, value string) api.Entry {
+func WriteEntry(t *testing.T, a *node.Agent, key, value string) api.Entry {
 	t.Helper()
-	resp, err := a.KVWrite(t.Context(), api.KVWriteRequest{Writes: []api.KVWrite{{Key: key, Value: []byte(value)}}})
+	resp, err := a.Session().KVWrite(t.Context(), api.KVWriteRequest{Writes: []api.KVWrite{{Key: key, Value: []byte(value)}}})
 	if err != nil || resp.Unsaved != "" || len(resp.Entries) != 1 {
 		t.Fatalf("write %s: %+v, %v", key, resp, err)
 	}
@@ -34,12 +34,12 @@ func WriteEntry(t *testing.T, a *agent.Agent, key, value string) api.Entry {
 
 // ListEntries returns the entries of users on an agent as text, or why it cannot list them yet.
 // Values are cut after 20 characters.
-func ListEntries(t *testing.T, a *agent.Agent) string {
+func ListEntries(t *testing.T, a *node.Agent) string {
 	t.Helper()
 	var texts []string
 	req := api.KVListRequest{Prefix: true}
 	for more := true; more; {
-		resp, err := a.KVList(t.Context(), req)
+		resp, err := a.Session().KVList(t.Context(), req)
 		if err != nil {
 			return "error: " + err.Error()
 		}
@@ -53,7 +53,7 @@ func ListEntries(t *testing.T, a *agent.Agent) string {
 }
 
 // WaitEntries waits until ListEntries returns a text.
-func WaitEntries(t *testing.T, a *agent.Agent, want string) {
+func WaitEntries(t *testing.T, a *node.Agent, want string) {
 	t.Helper()
 	harness.Eventually(t, func() error {
 		if got := ListEntries(t, a); got != want {
@@ -64,7 +64,7 @@ func WaitEntries(t *testing.T, a *agent.Agent, want string) {
 }
 
 // AskConsul sends a request to Consul's API, and returns the status and the body in one text.
-func AskConsul(t *testing.T, a *agent.Agent, request, body string) string {
+func AskConsul(t *testing.T, a *node.Agent, request, body string) string {
 	t.Helper()
 	method, path, _ := strings.Cut(request, " ")
 	if !strings.HasPrefix(path, "/") {

@@ -28,14 +28,14 @@ func WithServices(t *testing.T, agents int, change func(*agent.Config), test fun
 
 // Register registers a service on an agent. The definition is JSON.
 func (c *Cluster) Register(i int, definition string) error {
-	_, err := c.Nth(i).ServiceRegister(c.T.Context(), api.ServiceRegisterRequest{Definition: []byte(definition)})
+	_, err := c.Nth(i).Session().ServiceRegister(c.T.Context(), api.ServiceRegisterRequest{Definition: []byte(definition)})
 	return err
 }
 
 // FailCheck makes the service web of an agent critical.
 func (c *Cluster) FailCheck(i int) {
 	c.T.Helper()
-	if _, err := c.Nth(i).CheckUpdate(c.T.Context(), api.CheckUpdateRequest{ID: "service:web", Status: "critical"}); err != nil {
+	if _, err := c.Nth(i).Session().CheckUpdate(c.T.Context(), api.CheckUpdateRequest{ID: "service:web", Status: "critical"}); err != nil {
 		c.T.Fatal(err)
 	}
 }

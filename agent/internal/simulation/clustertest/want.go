@@ -50,12 +50,12 @@ func (f Fleet) WantConflict(entries string, hosts ...int) {
 	for _, i := range hosts {
 		a := f.Nth(i)
 		ctx := f.T.Context()
-		_, read := a.KVList(ctx, api.KVListRequest{Key: "db", Stale: true})
-		_, write := a.KVWrite(ctx, api.KVWriteRequest{Writes: []api.KVWrite{{Key: "x"}}})
-		_, watch := a.KVWatch(ctx, api.KVWatchRequest{})
-		_, history := a.KVHistory(ctx, api.KVHistoryRequest{Key: "db"})
-		_, status := a.KVStatus(ctx, api.KVStatusRequest{})
-		_, freeze := a.KVFreeze(ctx, api.KVFreezeRequest{Frozen: true})
+		_, read := a.Session().KVList(ctx, api.KVListRequest{Key: "db", Stale: true})
+		_, write := a.Session().KVWrite(ctx, api.KVWriteRequest{Writes: []api.KVWrite{{Key: "x"}}})
+		_, watch := a.Session().KVWatch(ctx, api.KVWatchRequest{})
+		_, history := a.Session().KVHistory(ctx, api.KVHistoryRequest{Key: "db"})
+		_, status := a.Session().KVStatus(ctx, api.KVStatusRequest{})
+		_, freeze := a.Session().KVFreeze(ctx, api.KVFreezeRequest{Frozen: true})
 		_, rollout := a.Client().RolloutStart(ctx, api.RolloutStartRequest{Key: "db", Options: api.RolloutOptions{Members: []string{inmemory.Name(i)}}})
 		_, rules := a.Client().FailoverList(ctx)
 		for n, err := range []error{a.Ready(), read, write, watch, history, status, freeze, rollout, rules} {
@@ -75,9 +75,9 @@ func (f Fleet) WantUnfounded(hosts ...int) {
 	for _, i := range hosts {
 		a := f.Nth(i)
 		ctx := f.T.Context()
-		_, read := a.KVList(ctx, api.KVListRequest{Key: "absent"})
-		_, write := a.KVWrite(ctx, api.KVWriteRequest{Writes: []api.KVWrite{{Key: "x"}}, Force: true})
-		_, freeze := a.KVFreeze(ctx, api.KVFreezeRequest{Frozen: true})
+		_, read := a.Session().KVList(ctx, api.KVListRequest{Key: "absent"})
+		_, write := a.Session().KVWrite(ctx, api.KVWriteRequest{Writes: []api.KVWrite{{Key: "x"}}, Force: true})
+		_, freeze := a.Session().KVFreeze(ctx, api.KVFreezeRequest{Frozen: true})
 		ready := fmt.Sprint(a.Ready())
 		if read == nil || freeze == nil || !strings.Contains(ready, "founding") || !strings.Contains(fmt.Sprint(write), "gossip cluster found") {
 			f.T.Errorf("host %d: read: %v; write: %v; freeze: %v; ready: %s", i, read, write, freeze, ready)
@@ -89,7 +89,7 @@ func (f Fleet) WantUnfounded(hosts ...int) {
 func (f Fleet) WantFault(text string, hosts ...int) {
 	f.T.Helper()
 	for _, i := range hosts {
-		report, err := f.Nth(i).Doctor(f.T.Context(), api.DoctorRequest{})
+		report, err := f.Nth(i).Session().Doctor(f.T.Context(), api.DoctorRequest{})
 		f.Must(err)
 		findings := report.Local
 		for _, m := range report.Members {

@@ -16,6 +16,7 @@ import (
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/client"
 	"github.com/gossip/gossip/agent/internal/host"
+	"github.com/gossip/gossip/agent/internal/node"
 	"github.com/gossip/gossip/agent/internal/simulation/inmemory"
 	"github.com/gossip/gossip/agent/internal/simulation/simnet"
 	"github.com/gossip/gossip/agent/service"
@@ -87,7 +88,7 @@ type appInstall struct {
 
 // application is the true state of all hosts.
 type application struct {
-	edge *agent.Agent
+	edge *node.Agent
 	rpc  client.Config // of edge
 
 	mu        sync.Mutex
@@ -102,15 +103,15 @@ type application struct {
 func (a *application) start(ctx context.Context, day badDay) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	network := simnet.New(simnet.Options{Seed: 1, Delay: time.Millisecond})
-	var agents []*agent.Agent
-	boot := func(name string, on host.Host, handlers ...string) *agent.Agent {
+	var agents []*node.Agent
+	boot := func(name string, on host.Host, handlers ...string) *node.Agent {
 		cfg, addr := agent.DefaultConfig(), inmemory.Addr(len(agents))
 		cfg.NodeName, cfg.Bind, cfg.DataDir, cfg.LogLevel, cfg.EventHandlers = name, addr.String(), "", "ERR", handlers
 		if len(agents) > 0 {
 			cfg.RetryJoin, cfg.RetryInterval = []string{inmemory.Addr(0).String()}, time.Second
 		}
 		on.ClockOffset = 26 * 365 * 24 * time.Hour // entries have no versions in the year 2000
-		next := must(agent.New(cfg, agent.Options{}))
+		next := must(node.New(cfg, node.Options{}))
 		agents = append(agents, next)
 		return must(next, inmemory.Boot(ctx, next, network, addr, on))
 	}
@@ -131,7 +132,7 @@ func (a *application) start(ctx context.Context, day badDay) (stop func()) {
 			},
 		}, "entry:deploy/web/release=gossip service install web")
 		const definition = `{"name":"web","port":80,"check":{"http":"http://127.0.0.1/","interval":"2s"}}`
-		must(own.ServiceRegister(ctx, api.ServiceRegisterRequest{Definition: []byte(definition)}))
+		must(own.Session().ServiceRegister(ctx, api.ServiceRegisterRequest{Definition: []byte(definition)}))
 	}
 	time.Sleep(5 * time.Second)
 	go a.sendRequests(ctx, day.rate)

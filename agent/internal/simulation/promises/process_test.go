@@ -13,6 +13,7 @@ import (
 	"github.com/gossip/gossip/agent"
 	"github.com/gossip/gossip/agent/client"
 	"github.com/gossip/gossip/agent/internal/host"
+	"github.com/gossip/gossip/agent/internal/node"
 	"github.com/gossip/gossip/agent/internal/simulation/inmemory"
 	"github.com/gossip/gossip/agent/internal/simulation/simnet"
 )
@@ -26,7 +27,7 @@ const (
 
 // process is a running agent with its clients.
 type process struct {
-	agent    *agent.Agent
+	agent    *node.Agent
 	settings *agent.Config
 	sockets  simnet.Loopback
 	cancel   context.CancelFunc
@@ -57,13 +58,13 @@ type process struct {
 
 // launch starts an agent, and connects its clients.
 func (w *world) launch(settings *agent.Config, clock time.Duration, server *site) *process {
-	var opts agent.Options
+	var opts node.Options
 	if *showLogs {
 		opts.LogOutput, settings.LogLevel = logWriter(settings.NodeName), "DEBUG"
 	}
 	ctx, cancel := context.WithCancel(w.t.Context())
 	p := &process{
-		agent: must(agent.New(*settings, opts)), settings: settings, cancel: cancel, revised: w.revised,
+		agent: must(node.New(*settings, opts)), settings: settings, cancel: cancel, revised: w.revised,
 		parsed: map[string][]healthEntry{}, failed: map[string]bool{}, watched: toEntries(nil, true),
 		deployer: deployer{site: server},
 	}
@@ -94,7 +95,7 @@ func (w *world) launch(settings *agent.Config, clock time.Duration, server *site
 }
 
 // startAgent keeps observing the other agents if the start takes time, as it does after a power cut.
-func (w *world) startAgent(ctx context.Context, a *agent.Agent, addr netip.AddrPort, on host.Host) {
+func (w *world) startAgent(ctx context.Context, a *node.Agent, addr netip.AddrPort, on host.Host) {
 	done := make(chan error, 1)
 	go func() { done <- inmemory.Boot(ctx, a, w.net, addr, on) }()
 	for synctest.Wait(); len(done) == 0; {

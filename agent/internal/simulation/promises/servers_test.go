@@ -318,7 +318,7 @@ func (p *process) runServer(ctx context.Context) {
 		}
 		status := p.site.probe("ttl")
 		if tick++; tick <= 2 || tick%5 == 0 || status != reported { // each report is saved, which is expensive
-			_, _ = p.agent.CheckUpdate(ctx, api.CheckUpdateRequest{ID: id + ":ttl", Status: status})
+			_, _ = p.agent.Session().CheckUpdate(ctx, api.CheckUpdateRequest{ID: id + ":ttl", Status: status})
 			reported = status
 		}
 	}
@@ -326,20 +326,20 @@ func (p *process) runServer(ctx context.Context) {
 
 // register adds the instances that the agent lacks, and removes those with an earlier ID.
 func (p *process) register(ctx context.Context, s server) {
-	known, _ := p.agent.Services(ctx, api.ServicesRequest{})
+	known, _ := p.agent.Session().Services(ctx, api.ServicesRequest{})
 	has := map[string]bool{"": true}
 	for _, l := range known.Services {
 		has[l.ID] = true
 	}
 	for _, c := range siteChecks {
 		if id := strings.Replace(c.instance, "site", s.id(), 1); s.has(c) && !has[id] {
-			_, _ = p.agent.ServiceRegister(ctx, api.ServiceRegisterRequest{Definition: s.definition(c.instance)})
+			_, _ = p.agent.Session().ServiceRegister(ctx, api.ServiceRegisterRequest{Definition: s.definition(c.instance)})
 			has[id] = true
 		}
 	}
 	for id := range has {
 		if strings.HasPrefix(id, "site-") && id != s.id() {
-			_, _ = p.agent.ServiceDeregister(ctx, api.ServiceDeregisterRequest{ID: id})
+			_, _ = p.agent.Session().ServiceDeregister(ctx, api.ServiceDeregisterRequest{ID: id})
 		}
 	}
 }

@@ -18,6 +18,8 @@ import (
 	"github.com/gossip/gossip/agent/agenttest"
 	"github.com/gossip/gossip/agent/agenttest/loopback"
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/node"
+	"github.com/gossip/gossip/agent/internal/node/nodetest"
 	"github.com/gossip/gossip/agent/internal/simulation/harness"
 )
 
@@ -69,19 +71,19 @@ func TestServerListOfSerfScripts(t *testing.T) {
 	}
 	seed := harness.StartSerf(t, "stock", loopback.Addr(t), args...).Bind
 	handlers, list := serverList(t)
-	lb := agenttest.Start(t, "ours", func(cfg *agent.Config) {
+	lb := nodetest.Start(t, "ours", func(cfg *agent.Config) {
 		cfg.StartJoin, cfg.EventHandlers = []string{seed}, handlers
 	})
 
-	start := func(name, bind string) *agent.Agent {
-		a := agenttest.Start(t, name, func(cfg *agent.Config) {
+	start := func(name, bind string) *node.Agent {
+		a := nodetest.Start(t, name, func(cfg *agent.Config) {
 			cfg.RetryJoin, cfg.RetryInterval = []string{lb.GossipAddr()}, time.Second
 			cfg.Tags = map[string]string{"role": "web", "port": "8080"}
 			if bind != "" {
 				cfg.Bind = bind
 			}
 		})
-		agenttest.WaitFor(t, a, "other members", func(members []api.Member) bool { return len(members) > 1 })
+		nodetest.WaitFor(t, a, "other members", func(members []api.Member) bool { return len(members) > 1 })
 		return a
 	}
 	want := make([]string, places)
@@ -97,11 +99,11 @@ func TestServerListOfSerfScripts(t *testing.T) {
 					if err := a.Leave(context.Background()); err != nil {
 						t.Error(err)
 					}
-					agenttest.Stop(t, a)
+					nodetest.Stop(t, a)
 				case 1:
-					agenttest.Stop(t, a)
+					nodetest.Stop(t, a)
 				case 2: // restart
-					agenttest.Stop(t, a)
+					nodetest.Stop(t, a)
 					a = start(want[place], a.GossipAddr())
 					continue
 				}

@@ -18,7 +18,7 @@ var idleAgents = flag.Int("idle-agents", 40, "number of agents in TestIdleTraffi
 func TestIdleTraffic(t *testing.T) {
 	n := *idleAgents
 	clustertest.WithCluster(t, n, nil, func(t *testing.T, b *clustertest.Cluster) {
-		if err := b.Agents[inmemory.Name(0)].UserEvent("deploy", nil, false); err != nil {
+		if err := b.Agents[inmemory.Name(0)].Session().UserEvent("deploy", nil, false); err != nil {
 			t.Fatal(err)
 		}
 		if err := b.Agents[inmemory.Name(1)].Leave(t.Context()); err != nil {

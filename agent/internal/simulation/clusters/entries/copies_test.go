@@ -31,7 +31,7 @@ func withAgents(t *testing.T, n int, test func(*testing.T, *clustertest.Cluster)
 
 // change sends writes to the first agent. It returns the error of the request or of its response.
 func change(c *clustertest.Cluster, writes ...api.KVWrite) error {
-	resp, err := c.Nth(0).KVWrite(c.T.Context(), api.KVWriteRequest{Writes: writes})
+	resp, err := c.Nth(0).Session().KVWrite(c.T.Context(), api.KVWriteRequest{Writes: writes})
 	if err != nil {
 		return err
 	}
@@ -134,7 +134,7 @@ func TestRepeatWaitsForTheFirstAttempt(t *testing.T) {
 		write := func(value string, confirmed bool) uint64 {
 			t.Helper()
 			w := api.KVWrite{Key: "a", Value: []byte(value)}
-			resp, err := c.Nth(0).KVWrite(t.Context(), api.KVWriteRequest{Writes: []api.KVWrite{w}})
+			resp, err := c.Nth(0).Session().KVWrite(t.Context(), api.KVWriteRequest{Writes: []api.KVWrite{w}})
 			if err != nil || (resp.Err() == nil) != confirmed {
 				t.Fatalf("write of %s: got %+v, %v", value, resp, err)
 			}

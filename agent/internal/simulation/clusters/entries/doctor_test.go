@@ -10,6 +10,7 @@ import (
 	"github.com/gossip/gossip/agent"
 	"github.com/gossip/gossip/agent/agenttest"
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/node/nodetest"
 	"github.com/gossip/gossip/agent/internal/simulation/clustertest"
 )
 
@@ -17,7 +18,7 @@ import (
 func TestDoctorComparesStores(t *testing.T) {
 	t.Parallel()
 	var small string
-	agents := agenttest.Cluster(t, "store", 2, func(i int, cfg *agent.Config) {
+	agents := nodetest.Cluster(t, "store", 2, func(i int, cfg *agent.Config) {
 		if i == 1 { // a write on the other agent must not depend on the speed of the disk
 			cfg.DataDir = t.TempDir()
 			cfg.KVLimit, small = 1, cfg.NodeDir()
@@ -31,7 +32,7 @@ func TestDoctorComparesStores(t *testing.T) {
 	}
 	var verdict string
 	agenttest.Poll(t, "the verdict", func() bool {
-		resp, err := agenttest.Dial(t, agents[0]).Doctor(t.Context(), api.DoctorRequest{})
+		resp, err := nodetest.Dial(t, agents[0]).Doctor(t.Context(), api.DoctorRequest{})
 		verdict = fmt.Sprint(resp.Verdict, err)
 		return err == nil && !resp.Healthy && strings.Contains(verdict, "store-2: entries: its store (4 entries) differs") &&
 			strings.Contains(verdict, "raise its kv_limit") && strings.Contains(verdict, "entries-dropped-1.json")

@@ -41,11 +41,11 @@ func TestIsolatedAgentDeniesNoKey(t *testing.T) {
 			{Key: "old"}: false, {Key: "new"}: true, {Prefix: true}: false, {Key: "n", Prefix: true}: true,
 			{Prefix: true, Export: true}: true, {Prefix: true, Export: true, Stale: true}: false,
 		} {
-			if _, err := f.Nth(2).KVList(t.Context(), req); (err != nil) != fails {
+			if _, err := f.Nth(2).Session().KVList(t.Context(), req); (err != nil) != fails {
 				t.Errorf("%+v: got %v", req, err)
 			}
 		}
-		if _, err := f.Nth(2).KVWrite(t.Context(), api.KVWriteRequest{Writes: []api.KVWrite{{Key: "new", If: new(uint64)}}}); err == nil {
+		if _, err := f.Nth(2).Session().KVWrite(t.Context(), api.KVWriteRequest{Writes: []api.KVWrite{{Key: "new", If: new(uint64)}}}); err == nil {
 			t.Error("created a key that exists")
 		}
 	})
@@ -72,7 +72,7 @@ func TestHalfAStoreIsNotReady(t *testing.T) {
 		start(1, 1)
 		start(2, 8)
 		for i := 1; i <= 2; i++ {
-			_, err := f.Nth(i).KVList(t.Context(), api.KVListRequest{Prefix: true, Export: true})
+			_, err := f.Nth(i).Session().KVList(t.Context(), api.KVListRequest{Prefix: true, Export: true})
 			if ready := f.Nth(i).Ready(); err == nil || ready == nil || !strings.HasSuffix(ready.Error(), "waits for: space") {
 				t.Errorf("host %d: the export gets %v, and /readyz %v", i, err, ready)
 			}
@@ -91,18 +91,18 @@ func TestWriteRightAfterARestartMeetsTheFreeze(t *testing.T) {
 		f.Run(p, 0, 1)
 		f.Put(0, "a=1")
 		f.Down(1)
-		_, err := f.Nth(0).KVFreeze(t.Context(), api.KVFreezeRequest{Frozen: true})
+		_, err := f.Nth(0).Session().KVFreeze(t.Context(), api.KVFreezeRequest{Frozen: true})
 		f.Must(err)
 		write := api.KVWriteRequest{Writes: []api.KVWrite{{Key: "a", Value: []byte("2")}}}
 		f.Up(p, 1)
-		if _, err := f.Nth(1).KVWrite(t.Context(), write); err == nil || !strings.Contains(err.Error(), "frozen") {
+		if _, err := f.Nth(1).Session().KVWrite(t.Context(), write); err == nil || !strings.Contains(err.Error(), "frozen") {
 			t.Errorf("beside the seed: got %v", err)
 		}
-		_, err = f.Nth(1).KVFreeze(t.Context(), api.KVFreezeRequest{})
+		_, err = f.Nth(1).Session().KVFreeze(t.Context(), api.KVFreezeRequest{})
 		f.Must(err)
 		f.Down(0, 1)
 		f.Up(p, 1)
-		if resp, err := f.Nth(1).KVWrite(t.Context(), write); err != nil || len(resp.Warnings) != 1 {
+		if resp, err := f.Nth(1).Session().KVWrite(t.Context(), write); err != nil || len(resp.Warnings) != 1 {
 			t.Errorf("alone: got %+v, %v", resp, err)
 		}
 	})

@@ -18,6 +18,8 @@ import (
 	"github.com/gossip/gossip/agent/agenttest"
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/entries/kv"
+	"github.com/gossip/gossip/agent/internal/node"
+	"github.com/gossip/gossip/agent/internal/node/nodetest"
 	"github.com/gossip/gossip/agent/internal/simulation/clustertest"
 	"github.com/gossip/gossip/agent/internal/simulation/inmemory"
 )
@@ -30,8 +32,8 @@ func TestEntries(t *testing.T) {
 	}
 	dir := t.TempDir()
 	addrs := map[int]string{}
-	start := func(i int, join ...string) *agent.Agent {
-		a := agenttest.Start(t, fmt.Sprint("kv-", i), func(cfg *agent.Config) {
+	start := func(i int, join ...string) *node.Agent {
+		a := nodetest.Start(t, fmt.Sprint("kv-", i), func(cfg *agent.Config) {
 			if addrs[i] != "" {
 				cfg.Bind = addrs[i] // as after a restart
 			}
@@ -56,22 +58,22 @@ func TestEntries(t *testing.T) {
 	a := start(0)
 	b := start(1, a.GossipAddr())
 	c := start(2, a.GossipAddr())
-	agenttest.WaitMembers(t, a, 3, "alive")
+	nodetest.WaitMembers(t, a, 3, "alive")
 
 	clustertest.WriteEntry(t, a, "app/config", "1")
 	large := strings.Repeat("x", 300_000)
 	clustertest.WriteEntry(t, b, "large", large)
-	for _, other := range []*agent.Agent{a, b, c} {
+	for _, other := range []*node.Agent{a, b, c} {
 		clustertest.WaitEntries(t, other, "app/config=1 large="+large[:20])
 	}
 	wantLog(2, "kv-2 entry app/config false 1")
 
-	resp, err := c.KVStatus(t.Context(), api.KVStatusRequest{Key: "app/config", Wait: time.Minute, Handled: true})
+	resp, err := c.Session().KVStatus(t.Context(), api.KVStatusRequest{Key: "app/config", Wait: time.Minute, Handled: true})
 	if err != nil || !resp.OK || len(resp.Members) != 3 || len(resp.Members[1].Handlers) != 1 || resp.Members[1].Handlers[0].State != "done" {
 		t.Errorf("status of the key: got %+v, %v", resp, err)
 	}
 
-	agenttest.Stop(t, c)
+	nodetest.Stop(t, c)
 	clustertest.WriteEntry(t, a, "app/config", "2")
 	clustertest.WriteEntry(t, a, "app/config", "3")
 	clustertest.WriteEntry(t, b, "other", "x")
@@ -79,10 +81,10 @@ func TestEntries(t *testing.T) {
 	c = start(2, a.GossipAddr())
 	clustertest.WaitEntries(t, c, "app/config=3 large="+large[:20]+" other=x")
 	wantLog(2, "kv-2 entry app/config false 1; kv-2 entry app/config false 3")
-	if resp, err := c.KVStatus(t.Context(), api.KVStatusRequest{Wait: time.Minute}); err != nil || !resp.OK {
+	if resp, err := c.Session().KVStatus(t.Context(), api.KVStatusRequest{Wait: time.Minute}); err != nil || !resp.OK {
 		t.Errorf("verify: got %+v, %v", resp, err)
 	}
-	if _, err := a.KVWrite(t.Context(), api.KVWriteRequest{Writes: []api.KVWrite{{Prefix: true, Delete: true}}}); err != nil {
+	if _, err := a.Session().KVWrite(t.Context(), api.KVWriteRequest{Writes: []api.KVWrite{{Prefix: true, Delete: true}}}); err != nil {
 		t.Fatal(err)
 	}
 	clustertest.WaitEntries(t, c, "")
@@ -92,10 +94,10 @@ func TestEntries(t *testing.T) {
 // TestEntryWatch: a client sees every change, and starts over when it has missed too many, or asks another agent.
 func TestEntryWatch(t *testing.T) {
 	t.Parallel()
-	a := agenttest.Start(t, "kv-watch", func(cfg *agent.Config) { cfg.KVWriteRate = 1_000_000 })
+	a := nodetest.Start(t, "kv-watch", func(cfg *agent.Config) { cfg.KVWriteRate = 1_000_000 })
 	next := func(req api.KVWatchRequest) api.KVWatchResponse {
 		t.Helper()
-		resp, err := a.KVWatch(t.Context(), req)
+		resp, err := a.Session().KVWatch(t.Context(), req)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -111,7 +113,7 @@ func TestEntryWatch(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	time.AfterFunc(10*time.Millisecond, func() {
-		_, _ = a.KVWrite(ctx, api.KVWriteRequest{Writes: []api.KVWrite{{Key: "other"}, {Key: "app/x", Value: []byte("1")}}})
+		_, _ = a.Session().KVWrite(ctx, api.KVWriteRequest{Writes: []api.KVWrite{{Key: "other"}, {Key: "app/x", Value: []byte("1")}}})
 	})
 	if resp = next(continued(resp)); len(resp.Changes) != 1 || resp.Changes[0].Key != "app/x" {
 		t.Errorf("after a change: got %+v", resp)
@@ -132,7 +134,7 @@ func TestEntryWatch(t *testing.T) {
 // possible.
 func TestWriteRate(t *testing.T) {
 	t.Parallel()
-	a := agenttest.Start(t, "kv-rate", func(cfg *agent.Config) { cfg.KVWriteRate = 20 })
+	a := nodetest.Start(t, "kv-rate", func(cfg *agent.Config) { cfg.KVWriteRate = 20 })
 	ctx, cancel := context.WithCancel(t.Context())
 	var loops sync.WaitGroup
 	defer loops.Wait()
@@ -140,7 +142,7 @@ func TestWriteRate(t *testing.T) {
 	for range 4 {
 		loops.Go(func() {
 			for i := 0; ctx.Err() == nil; i++ {
-				_, _ = a.KVWrite(ctx, api.KVWriteRequest{Writes: []api.KVWrite{{Key: "loop", Value: fmt.Append(nil, i)}}})
+				_, _ = a.Session().KVWrite(ctx, api.KVWriteRequest{Writes: []api.KVWrite{{Key: "loop", Value: fmt.Append(nil, i)}}})
 			}
 		})
 	}
@@ -151,7 +153,7 @@ func TestWriteRate(t *testing.T) {
 	for range 40 { // more clients than can be served within a second
 		loops.Go(func() {
 			for ctx.Err() == nil {
-				_, _ = a.KVWrite(ctx, api.KVWriteRequest{Writes: []api.KVWrite{{Key: "loop"}}})
+				_, _ = a.Session().KVWrite(ctx, api.KVWriteRequest{Writes: []api.KVWrite{{Key: "loop"}}})
 			}
 		})
 	}
@@ -162,14 +164,14 @@ func TestWriteRate(t *testing.T) {
 }
 
 // importEntries writes many entries of size bytes in one request.
-func importEntries(t *testing.T, a *agent.Agent, prefix string, n, size int) {
+func importEntries(t *testing.T, a *node.Agent, prefix string, n, size int) {
 	t.Helper()
 	var writes []api.KVWrite
 	for i := range n {
 		writes = append(writes, api.KVWrite{Key: fmt.Sprint(prefix, i), Value: make([]byte, size)})
 	}
 	agenttest.Poll(t, "import", func() bool {
-		_, err := a.KVWrite(t.Context(), api.KVWriteRequest{Writes: writes})
+		_, err := a.Session().KVWrite(t.Context(), api.KVWriteRequest{Writes: writes})
 		if err != nil && !errors.Is(err, api.ErrWriteRate) {
 			t.Fatal(err)
 		}
@@ -178,7 +180,7 @@ func importEntries(t *testing.T, a *agent.Agent, prefix string, n, size int) {
 }
 
 // waitSame waits until all agents have the same entries, and this number of them.
-func waitSame(t *testing.T, n int, agents ...*agent.Agent) {
+func waitSame(t *testing.T, n int, agents ...*node.Agent) {
 	t.Helper()
 	for _, a := range agents {
 		agenttest.Poll(t, "equal entries", func() bool {
@@ -193,10 +195,10 @@ func waitSame(t *testing.T, n int, agents ...*agent.Agent) {
 // TestManyDeletions: 10,000 keys are written and deleted at once.
 func TestManyDeletions(t *testing.T) {
 	t.Parallel()
-	agents := agenttest.Cluster(t, "kv-many", 3, nil)
+	agents := nodetest.Cluster(t, "kv-many", 3, nil)
 	importEntries(t, agents[0], "many/", 10_000, 10)
 	waitSame(t, 10_000, agents...)
-	if _, err := agents[1].KVWrite(t.Context(), api.KVWriteRequest{Writes: []api.KVWrite{{Key: "many/", Delete: true, Prefix: true}}}); err != nil {
+	if _, err := agents[1].Session().KVWrite(t.Context(), api.KVWriteRequest{Writes: []api.KVWrite{{Key: "many/", Delete: true, Prefix: true}}}); err != nil {
 		t.Fatal(err)
 	}
 	waitSame(t, 0, agents...)
@@ -206,7 +208,7 @@ func TestManyDeletions(t *testing.T) {
 // agent that still catches up.
 func TestVerifyDuringWrites(t *testing.T) {
 	t.Parallel()
-	agents := agenttest.Cluster(t, "kv-verify", 3, func(_ int, cfg *agent.Config) { cfg.KVWriteRate = 1_000_000 })
+	agents := nodetest.Cluster(t, "kv-verify", 3, func(_ int, cfg *agent.Config) { cfg.KVWriteRate = 1_000_000 })
 	ctx, cancel := context.WithCancel(t.Context())
 	var written atomic.Int64
 	var verifying sync.WaitGroup
@@ -215,7 +217,7 @@ func TestVerifyDuringWrites(t *testing.T) {
 	verifying.Go(func() {
 		for ctx.Err() == nil {
 			earlier := int(written.Load())
-			resp, _ := agents[2].KVStatus(ctx, api.KVStatusRequest{Wait: time.Minute})
+			resp, _ := agents[2].Session().KVStatus(ctx, api.KVStatusRequest{Wait: time.Minute})
 			if resp.OK && !allHave(resp.Members, earlier) {
 				t.Errorf("OK, but a member lacks some of %d entries: %+v", earlier, resp.Members)
 				return
@@ -240,7 +242,7 @@ func TestVerifyAfterDistantWrite(t *testing.T) {
 		c.Net.DelayAt(inmemory.Addr(distant), 50*time.Millisecond)
 		for written := 1; written <= 10; written++ {
 			c.Write(inmemory.Name(distant), fmt.Sprint("key/", written), "value")
-			resp, err := c.Nth(0).KVStatus(t.Context(), api.KVStatusRequest{Wait: time.Minute})
+			resp, err := c.Nth(0).Session().KVStatus(t.Context(), api.KVStatusRequest{Wait: time.Minute})
 			c.Must(err)
 			if !resp.OK || !allHave(resp.Members, written) {
 				t.Fatalf("OK is %v, want %d entries on each member: %+v", resp.OK, written, resp.Members)
@@ -257,22 +259,22 @@ func allHave(members []api.KVMember, entries int) bool {
 // TestFullStore: a write that does not fit is rejected with the free space. Deleting makes room, and the other agents stay equal.
 func TestFullStore(t *testing.T) {
 	t.Parallel()
-	agents := agenttest.Cluster(t, "kv-full", 3, func(_ int, cfg *agent.Config) { cfg.KVLimit = 1 })
+	agents := nodetest.Cluster(t, "kv-full", 3, func(_ int, cfg *agent.Config) { cfg.KVLimit = 1 })
 	importEntries(t, agents[0], "full/", 9, 100_000)
 	waitSame(t, 9, agents...)
 	large := api.KVWriteRequest{Writes: []api.KVWrite{{Key: "full/9", Value: make([]byte, 200_000)}}}
 	for _, a := range agents {
-		_, err := a.KVWrite(t.Context(), large)
+		_, err := a.Session().KVWrite(t.Context(), large)
 		full, ok := errors.AsType[*kv.FullError](err)
 		if !ok || full.Need < 200_000 || full.Free < 100_000 || full.Free > 200_000 || !strings.Contains(err.Error(), fmt.Sprint(full.Free)) {
 			t.Errorf("a write into a full store: got %v", err)
 		}
 	}
-	if _, err := agents[1].KVWrite(t.Context(), api.KVWriteRequest{Writes: []api.KVWrite{{Key: "full/0", Delete: true}}}); err != nil {
+	if _, err := agents[1].Session().KVWrite(t.Context(), api.KVWriteRequest{Writes: []api.KVWrite{{Key: "full/0", Delete: true}}}); err != nil {
 		t.Fatal(err)
 	}
 	waitSame(t, 8, agents...)
-	if _, err := agents[2].KVWrite(t.Context(), large); err != nil {
+	if _, err := agents[2].Session().KVWrite(t.Context(), large); err != nil {
 		t.Fatal(err)
 	}
 	waitSame(t, 9, agents...)
@@ -281,9 +283,9 @@ func TestFullStore(t *testing.T) {
 // TestManyLargeValues: an agent that returns gets many values that are too large for a packet.
 func TestManyLargeValues(t *testing.T) {
 	t.Parallel()
-	a := agenttest.Start(t, "kv-large-0", nil)
+	a := nodetest.Start(t, "kv-large-0", nil)
 	importEntries(t, a, "large/", 600, 10_000)
-	b := agenttest.Start(t, "kv-large-1", func(cfg *agent.Config) { cfg.StartJoin = []string{a.GossipAddr()} })
+	b := nodetest.Start(t, "kv-large-1", func(cfg *agent.Config) { cfg.StartJoin = []string{a.GossipAddr()} })
 	start := time.Now()
 	waitSame(t, 600, a, b)
 	if took := time.Since(start); took > 20*time.Second {
@@ -297,7 +299,7 @@ func TestRestartDuringWrites(t *testing.T) {
 	t.Parallel()
 	// The writes saturate a busy machine, and the profile "local" gives a join only a second.
 	const profile = "lan"
-	agents := agenttest.Cluster(t, "restart", 2, func(_ int, cfg *agent.Config) {
+	agents := nodetest.Cluster(t, "restart", 2, func(_ int, cfg *agent.Config) {
 		cfg.Profile, cfg.KVWriteRate = profile, 100000
 	})
 	writer, a := agents[0], agents[1]
@@ -308,12 +310,12 @@ func TestRestartDuringWrites(t *testing.T) {
 	defer cancel()
 	wg.Go(func() {
 		for i := 0; ctx.Err() == nil; i++ {
-			_, _ = writer.KVWrite(ctx, api.KVWriteRequest{Writes: []api.KVWrite{{Key: "k", Value: fmt.Append(nil, i)}}})
+			_, _ = writer.Session().KVWrite(ctx, api.KVWriteRequest{Writes: []api.KVWrite{{Key: "k", Value: fmt.Append(nil, i)}}})
 		}
 	})
 	for range 5 {
-		agenttest.Stop(t, a)
-		a = agenttest.Start(t, "restart-2", func(cfg *agent.Config) {
+		nodetest.Stop(t, a)
+		a = nodetest.Start(t, "restart-2", func(cfg *agent.Config) {
 			cfg.Profile = profile
 			cfg.Bind, cfg.StartJoin = addr, []string{writer.GossipAddr()}
 		})

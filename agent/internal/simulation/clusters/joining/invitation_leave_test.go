@@ -79,7 +79,7 @@ func TestRemediesOfAnInvitedHostNameNoSettings(t *testing.T) {
 		f.Invite(f.Invitation("stage", 0), 2)
 		f.Invite(f.Invitation("prod", 9), 3)
 		for i := range 4 {
-			report, err := f.Nth(i).Doctor(t.Context(), api.DoctorRequest{})
+			report, err := f.Nth(i).Session().Doctor(t.Context(), api.DoctorRequest{})
 			f.Must(err)
 			text := fmt.Sprint(report.Local)
 			for _, setting := range []string{"-encrypt", "-cluster", "-retry-join", "retry_join", "keyring"} {

@@ -14,6 +14,7 @@ import (
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/config"
 	"github.com/gossip/gossip/agent/internal/keyfile"
+	"github.com/gossip/gossip/agent/internal/node"
 	"github.com/gossip/gossip/agent/internal/simulation/clustertest"
 	"github.com/gossip/gossip/agent/internal/simulation/inmemory"
 	"github.com/gossip/gossip/agent/x/invitation"
@@ -135,7 +136,7 @@ func TestInvitedHostsNeverDenyAKey(t *testing.T) {
 							if !up[i] {
 								continue
 							}
-							if resp, err := f.Nth(i).KVList(t.Context(), api.KVListRequest{Key: "a"}); err == nil && len(resp.Entries) == 0 {
+							if resp, err := f.Nth(i).Session().KVList(t.Context(), api.KVListRequest{Key: "a"}); err == nil && len(resp.Entries) == 0 {
 								t.Fatalf("step %d: host %d denies the key", step, i)
 							}
 						}
@@ -147,7 +148,7 @@ func TestInvitedHostsNeverDenyAKey(t *testing.T) {
 				f.Part()
 				time.Sleep(10 * time.Second)
 				for i := range hosts {
-					if resp, err := f.Nth(i).KVList(t.Context(), api.KVListRequest{Prefix: true}); err != nil || len(resp.Entries) != 1 {
+					if resp, err := f.Nth(i).Session().KVList(t.Context(), api.KVListRequest{Prefix: true}); err != nil || len(resp.Entries) != 1 {
 						t.Errorf("host %d lists %v, %v", i, resp.Entries, err)
 					}
 				}
@@ -219,14 +220,14 @@ func TestForceMakesTheLastSurvivorReady(t *testing.T) {
 		f.Put(0, "a=1")
 		f.Down(0)
 		time.Sleep(time.Minute)
-		f.Must(f.Nth(1).ForceLeave(t.Context(), inmemory.Name(0), false))
+		f.Must(f.Nth(1).Session().ForceLeave(t.Context(), inmemory.Name(0), false))
 		f.Down(1)
 		f.Invite(inv, 1)
 		time.Sleep(6 * time.Minute)
 		if _, err := f.Nth(1).Client().ClusterFound(t.Context(), api.ClusterFoundRequest{}); !strings.Contains(fmt.Sprint(err), "use -force") {
 			t.Errorf("without -force: got %v", err)
 		}
-		report, err := f.Nth(1).Doctor(t.Context(), api.DoctorRequest{})
+		report, err := f.Nth(1).Session().Doctor(t.Context(), api.DoctorRequest{})
 		if !strings.Contains(fmt.Sprint(report.Local), "gossip cluster found -force") {
 			t.Errorf("doctor: %+v, %v", report.Local, err)
 		}
@@ -241,7 +242,7 @@ func TestForceMakesTheLastSurvivorReady(t *testing.T) {
 func TestMembersOutliveTheirOnlySeed(t *testing.T) {
 	clustertest.WithFleet(t, func(t *testing.T, f clustertest.Fleet) {
 		warns := func() bool {
-			report, err := f.Nth(1).Doctor(t.Context(), api.DoctorRequest{})
+			report, err := f.Nth(1).Session().Doctor(t.Context(), api.DoctorRequest{})
 			f.Must(err)
 			return strings.Contains(fmt.Sprint(report.Local), "no seed of this agent runs")
 		}
@@ -306,7 +307,7 @@ func TestInvitationAndKeyring(t *testing.T) {
 		}
 		cfg := agent.DefaultConfig()
 		f.InvitedConfig(f.Invitation("prod", 0), 0)(&cfg)
-		if _, err := agent.New(cfg, agent.Options{}); !strings.Contains(fmt.Sprint(err), keyfile.ErrOtherCluster.Error()) {
+		if _, err := node.New(cfg, node.Options{}); !strings.Contains(fmt.Sprint(err), keyfile.ErrOtherCluster.Error()) {
 			t.Errorf("with the invitation of another cluster: got %v", err)
 		}
 		has("after a refusal", next)
@@ -327,7 +328,7 @@ func TestWrongInvitationSettings(t *testing.T) {
 	} {
 		cfg := agent.DefaultConfig()
 		change(&cfg)
-		if _, err := agent.New(cfg, agent.Options{}); !strings.Contains(fmt.Sprint(err), want) || strings.Contains(fmt.Sprint(err), text[20:40]) {
+		if _, err := node.New(cfg, node.Options{}); !strings.Contains(fmt.Sprint(err), want) || strings.Contains(fmt.Sprint(err), text[20:40]) {
 			t.Errorf("got %v, want %q", err, want)
 		}
 	}

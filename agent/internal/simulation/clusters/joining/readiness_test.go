@@ -40,7 +40,7 @@ func TestNewAgentsDenyNothing(t *testing.T) {
 				if snap.Confidence.Synced && clustertest.WebStatus(snap, 0) != "passing" {
 					t.Errorf("%s is ready without the service at revision %d", snap.Local, snap.Rev)
 				}
-				list, err := a.KVList(t.Context(), api.KVListRequest{Prefix: true, NoData: true})
+				list, err := a.Session().KVList(t.Context(), api.KVListRequest{Prefix: true, NoData: true})
 				if err == nil && len(list.Entries) != 20 {
 					t.Errorf("%s lists %d of 20 entries", snap.Local, len(list.Entries))
 				}

@@ -47,7 +47,7 @@ func TestNamedWaits(t *testing.T) {
 				if err := f.Nth(0).Ready(); err == nil || !strings.HasSuffix(err.Error(), "\n"+line) {
 					t.Errorf("/readyz: %v", err)
 				}
-				report, err := f.Nth(0).Doctor(t.Context(), api.DoctorRequest{Node: inmemory.Name(0)})
+				report, err := f.Nth(0).Session().Doctor(t.Context(), api.DoctorRequest{Node: inmemory.Name(0)})
 				if err != nil || !slices.ContainsFunc(report.Local, func(f api.Finding) bool { return f.Text == line }) {
 					t.Errorf("doctor: %+v, %v", report, err)
 				}

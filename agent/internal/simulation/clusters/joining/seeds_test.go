@@ -14,7 +14,7 @@ import (
 func TestDoctorNamesSilentSeeds(t *testing.T) {
 	clustertest.WithFleet(t, func(t *testing.T, f clustertest.Fleet) {
 		verdict := func() string {
-			resp, err := f.Nth(1).Doctor(t.Context(), api.DoctorRequest{})
+			resp, err := f.Nth(1).Session().Doctor(t.Context(), api.DoctorRequest{})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -39,7 +39,7 @@ func TestDoctorFailsWithoutSeeds(t *testing.T) {
 	clustertest.WithFleet(t, func(t *testing.T, f clustertest.Fleet) {
 		f.Up(clustertest.Place{}.With(0), 1)
 		time.Sleep(30 * time.Second)
-		resp, err := f.Nth(1).Doctor(t.Context(), api.DoctorRequest{})
+		resp, err := f.Nth(1).Session().Doctor(t.Context(), api.DoctorRequest{})
 		fault := func(f api.Finding) bool { return f.Check == "seeds" && f.Level == api.LevelFault }
 		if err != nil || !slices.ContainsFunc(resp.Local, fault) {
 			t.Errorf("got %+v and %v", resp, err)

@@ -258,7 +258,7 @@ func TestMoveBetweenEqualSettings(t *testing.T) {
 func TestMergeStopsAtFreezeAndRollout(t *testing.T) {
 	clustertest.WithFleet(t, func(t *testing.T, f clustertest.Fleet) {
 		prod, _ := twoClusters(f, clustertest.Place{})
-		_, err := f.Nth(0).KVFreeze(t.Context(), api.KVFreezeRequest{Frozen: true})
+		_, err := f.Nth(0).Session().KVFreeze(t.Context(), api.KVFreezeRequest{Frozen: true})
 		f.Must(err)
 		_, err = f.Nth(3).Client().RolloutStart(t.Context(), api.RolloutStartRequest{
 			Key: "release", Value: []byte("2"),

@@ -82,7 +82,7 @@ func TestHostWithSlowClockIsNotReady(t *testing.T) {
 	withClockFleet(t, func(t *testing.T, f clockFleet, slow int) {
 		waits := func() {
 			a := f.Nth(slow)
-			_, denied := a.KVList(t.Context(), api.KVListRequest{Key: "absent"})
+			_, denied := a.Session().KVList(t.Context(), api.KVListRequest{Key: "absent"})
 			if err := a.Ready(); !strings.HasSuffix(fmt.Sprint(err), "waits for: clock") || a.Confidence().Synced || denied == nil {
 				t.Errorf("ready: %v; confidence: %+v; a missing key: %v", err, a.Confidence(), denied)
 			}

@@ -19,7 +19,7 @@ func withoutDNS(cfg *agent.Config) { cfg.DNSAddr = "" }
 // portWarnings returns what 'gossip status' gets from an agent about closed ports, within a time.
 func portWarnings(c *clustertest.Cluster, host int, limit time.Duration) string {
 	c.T.Helper()
-	report, err := c.Nth(host).Doctor(c.T.Context(), api.DoctorRequest{Node: inmemory.Name(host)})
+	report, err := c.Nth(host).Session().Doctor(c.T.Context(), api.DoctorRequest{Node: inmemory.Name(host)})
 	c.Must(err)
 	if took := time.Duration(report.Took); took > limit {
 		c.T.Errorf("the test on host %d takes %v, want at most %v", host, took, limit)

@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"github.com/gossip/gossip/agent"
-	"github.com/gossip/gossip/agent/agenttest"
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/node/nodetest"
 )
 
 // These tests do not run in parallel: they measure packets in real time, and busy tests
@@ -28,8 +28,8 @@ func TestDoctorOfTheHealthy(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			agents := agenttest.Cluster(t, "h", 3, func(_ int, cfg *agent.Config) { change(cfg) })
-			resp, err := agenttest.Dial(t, agents[0]).Doctor(t.Context(), api.DoctorRequest{})
+			agents := nodetest.Cluster(t, "h", 3, func(_ int, cfg *agent.Config) { change(cfg) })
+			resp, err := nodetest.Dial(t, agents[0]).Doctor(t.Context(), api.DoctorRequest{})
 			if err != nil || !resp.Healthy || len(resp.Members) != 2 || len(resp.Verdict) != 1 {
 				t.Fatalf("got %+v, %v", resp, err)
 			}
@@ -44,13 +44,13 @@ func TestDoctorOfTheHealthy(t *testing.T) {
 			if !strings.Contains(resp.Members[0].Findings[2].Text, "1472 bytes pass both ways") {
 				t.Errorf("size: %+v", resp.Members[0].Findings[2])
 			}
-			if resp, err = agents[0].Doctor(t.Context(), api.DoctorRequest{Node: "h-2"}); err != nil || len(resp.Members) != 1 || resp.Members[0].Node != "h-2" {
+			if resp, err = agents[0].Session().Doctor(t.Context(), api.DoctorRequest{Node: "h-2"}); err != nil || len(resp.Members) != 1 || resp.Members[0].Node != "h-2" {
 				t.Errorf("one: got %+v, %v", resp, err)
 			}
-			if resp, err = agents[0].Doctor(t.Context(), api.DoctorRequest{Node: "h-1"}); err != nil || len(resp.Members) != 0 || !resp.Healthy {
+			if resp, err = agents[0].Session().Doctor(t.Context(), api.DoctorRequest{Node: "h-1"}); err != nil || len(resp.Members) != 0 || !resp.Healthy {
 				t.Errorf("itself: got %+v, %v", resp, err)
 			}
-			if _, err = agents[0].Doctor(t.Context(), api.DoctorRequest{Node: "nobody"}); err == nil || !strings.Contains(err.Error(), `no such member as "nobody"`) {
+			if _, err = agents[0].Session().Doctor(t.Context(), api.DoctorRequest{Node: "nobody"}); err == nil || !strings.Contains(err.Error(), `no such member as "nobody"`) {
 				t.Errorf("nobody: got %v", err)
 			}
 		})
@@ -58,9 +58,9 @@ func TestDoctorOfTheHealthy(t *testing.T) {
 }
 
 func TestDoctorOfTheDead(t *testing.T) {
-	agents := agenttest.Cluster(t, "x", 2, nil)
-	agenttest.Stop(t, agents[1])
-	resp, err := agents[0].Doctor(t.Context(), api.DoctorRequest{Node: "x-2"})
+	agents := nodetest.Cluster(t, "x", 2, nil)
+	nodetest.Stop(t, agents[1])
+	resp, err := agents[0].Session().Doctor(t.Context(), api.DoctorRequest{Node: "x-2"})
 	if err != nil || resp.Healthy {
 		t.Fatalf("got %+v, %v", resp, err)
 	}
@@ -75,22 +75,22 @@ func TestDoctorOfTheDead(t *testing.T) {
 // TestDoctorOfTheReplaced: another agent uses the address of a dead member. Its answers do not
 // count for that member.
 func TestDoctorOfTheReplaced(t *testing.T) {
-	agents := agenttest.Cluster(t, "r", 2, nil)
+	agents := nodetest.Cluster(t, "r", 2, nil)
 	address := agents[1].GossipAddr()
-	agenttest.Stop(t, agents[1])
-	heir := agenttest.Start(t, "heir", func(cfg *agent.Config) { cfg.Bind, cfg.StartJoin = address, []string{agents[0].GossipAddr()} })
-	agenttest.WaitMembers(t, agents[0], 1, "failed")
-	resp, err := agents[0].Doctor(t.Context(), api.DoctorRequest{Node: "r-2"})
+	nodetest.Stop(t, agents[1])
+	heir := nodetest.Start(t, "heir", func(cfg *agent.Config) { cfg.Bind, cfg.StartJoin = address, []string{agents[0].GossipAddr()} })
+	nodetest.WaitMembers(t, agents[0], 1, "failed")
+	resp, err := agents[0].Session().Doctor(t.Context(), api.DoctorRequest{Node: "r-2"})
 	if err != nil || resp.Healthy || len(resp.Members[0].Findings) != 1 || resp.Members[0].Findings[0].Text != "heir answers at "+address+", not r-2" {
 		t.Errorf("got %+v, %v", resp, err)
 	}
-	if resp, err = agents[0].Doctor(t.Context(), api.DoctorRequest{Node: "heir"}); err != nil || !resp.Healthy {
+	if resp, err = agents[0].Session().Doctor(t.Context(), api.DoctorRequest{Node: "heir"}); err != nil || !resp.Healthy {
 		t.Errorf("%s: got %+v, %v", heir.GossipAddr(), resp, err)
 	}
 }
 
 func TestDoctorWithSerf(t *testing.T) {
-	resp, err := withSerf(t, nil).Doctor(t.Context(), api.DoctorRequest{})
+	resp, err := withSerf(t, nil).Session().Doctor(t.Context(), api.DoctorRequest{})
 	if err != nil || len(resp.Members) != 1 || !resp.Members[0].Serf {
 		t.Fatalf("got %+v, %v", resp, err)
 	}

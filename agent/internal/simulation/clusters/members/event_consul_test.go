@@ -10,6 +10,8 @@ import (
 
 	"github.com/gossip/gossip/agent"
 	"github.com/gossip/gossip/agent/agenttest"
+	"github.com/gossip/gossip/agent/internal/node"
+	"github.com/gossip/gossip/agent/internal/node/nodetest"
 	"github.com/gossip/gossip/agent/internal/simulation/clustertest"
 )
 
@@ -19,7 +21,7 @@ type listedEvent struct {
 }
 
 // listEvents returns the answer to event/list with its index.
-func listEvents(t *testing.T, a *agent.Agent, query string) (list []listedEvent, index string) {
+func listEvents(t *testing.T, a *node.Agent, query string) (list []listedEvent, index string) {
 	req, _ := http.NewRequestWithContext(t.Context(), http.MethodGet, fmt.Sprintf("http://%s/v1/event/list?%s", a.HTTPAddr(), query), nil)
 	resp, err := http.DefaultClient.Do(req)
 	if err == nil {
@@ -35,7 +37,7 @@ func listEvents(t *testing.T, a *agent.Agent, query string) (list []listedEvent,
 // TestEventsOfConsul: an event reaches its audience only, with the ID that its sender got.
 func TestEventsOfConsul(t *testing.T) {
 	t.Parallel()
-	agents := agenttest.Cluster(t, "fire", 2, func(_ int, cfg *agent.Config) { cfg.HTTPAddr = "127.0.0.1:0" })
+	agents := nodetest.Cluster(t, "fire", 2, func(_ int, cfg *agent.Config) { cfg.HTTPAddr = "127.0.0.1:0" })
 	a, b := agents[0], agents[1]
 	fire := func(path string) (e listedEvent) {
 		t.Helper()

@@ -48,7 +48,7 @@ func withEventCluster(t *testing.T, test func(*eventCluster)) {
 func (c *eventCluster) send(from int, payloads string) {
 	c.T.Helper()
 	for payload := range strings.FieldsSeq(payloads) {
-		c.Must(c.Nth(from).UserEvent("purge", []byte(payload), true))
+		c.Must(c.Nth(from).Session().UserEvent("purge", []byte(payload), true))
 	}
 }
 
@@ -128,9 +128,9 @@ func TestReturningMemberRunsAllThatItMissed(t *testing.T) {
 
 func TestWaitForAnEventThatANewerOneFollows(t *testing.T) {
 	withEventCluster(t, func(c *eventCluster) {
-		time.AfterFunc(20*time.Millisecond, func() { _ = c.Nth(1).UserEvent("purge", []byte("b"), true) })
+		time.AfterFunc(20*time.Millisecond, func() { _ = c.Nth(1).Session().UserEvent("purge", []byte("b"), true) })
 		request := api.EventReceiptsRequest{Name: "purge", Payload: []byte("a"), Coalesce: true}
-		resp, err := c.Nth(0).EventReceipts(c.T.Context(), request)
+		resp, err := c.Nth(0).Session().EventReceipts(c.T.Context(), request)
 		c.Must(err)
 		for _, r := range resp.Receipts {
 			if r.Status != api.ReceiptOK {

@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/gossip/gossip/agent/agenttest"
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/node/nodetest"
 )
 
 // TestKilledAgentsAreNoIsolation: most of the other agents are killed, but their hosts refuse
@@ -15,14 +15,14 @@ func TestKilledAgentsAreNoIsolation(t *testing.T) {
 	if testing.Short() {
 		t.Skip("it takes half a minute until the last survivor takes three for failed")
 	}
-	agents := agenttest.Cluster(t, "kill", 4, nil)
+	agents := nodetest.Cluster(t, "kill", 4, nil)
 	if c := agents[0].Confidence(); c != (api.Confidence{Synced: true, Measured: true, VisibleShare: 1}) {
 		t.Errorf("while all is well: %+v", c)
 	}
 	for _, a := range agents[1:] {
-		agenttest.Stop(t, a)
+		nodetest.Stop(t, a)
 	}
-	agenttest.WaitFor(t, agents[0], "three failed for a known reason", func(members []api.Member) bool {
+	nodetest.WaitFor(t, agents[0], "three failed for a known reason", func(members []api.Member) bool {
 		n := 0
 		for _, m := range members {
 			if m.Status == "failed" && m.Since != 0 && strings.Contains(m.Note, "refuses connections") {

@@ -89,7 +89,7 @@ func TestIsolatedPart(t *testing.T) {
 				check(fmt.Sprintf("after %v", time.Since(start)), tt.isolated)
 				if tt.part == 1 {
 					time.Sleep(2 * time.Minute) // until it lists no other member as alive
-					if resp, err := b.Agents[name(0)].KVStatus(t.Context(), api.KVStatusRequest{}); err != nil || resp.OK || resp.Isolated == "" {
+					if resp, err := b.Agents[name(0)].Session().KVStatus(t.Context(), api.KVStatusRequest{}); err != nil || resp.OK || resp.Isolated == "" {
 						t.Errorf("the isolated agent compares its entries: %+v, %v", resp, err)
 					}
 				}

@@ -10,17 +10,19 @@ import (
 	"github.com/gossip/gossip/agent"
 	"github.com/gossip/gossip/agent/agenttest"
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/node"
+	"github.com/gossip/gossip/agent/internal/node/nodetest"
 	"github.com/gossip/gossip/agent/internal/simulation/clustertest"
 )
 
 // TestClusterNames: agents of two clusters do not join, and log the reason in one line.
 func TestClusterNames(t *testing.T) {
 	t.Parallel()
-	prod := agenttest.Cluster(t, "p", 2, func(_ int, cfg *agent.Config) { cfg.Cluster = "prod" })
+	prod := nodetest.Cluster(t, "p", 2, func(_ int, cfg *agent.Config) { cfg.Cluster = "prod" })
 	for _, name := range []string{"stage", ""} {
 		cfg := agenttest.Config("x")
 		cfg.Cluster, cfg.StartJoin = name, []string{prod[0].GossipAddr()}
-		a, err := agent.New(cfg, agent.Options{})
+		a, err := node.New(cfg, node.Options{})
 		if err == nil {
 			err = a.Start(t.Context())
 		}
@@ -28,7 +30,7 @@ func TestClusterNames(t *testing.T) {
 			t.Errorf("cluster %q: got %v", name, err)
 		}
 	}
-	agenttest.WaitMembers(t, prod[0], 2, "alive")
+	nodetest.WaitMembers(t, prod[0], 2, "alive")
 }
 
 // TestReplacedNode: a member restarts at another address before the others have marked it as
@@ -36,14 +38,14 @@ func TestClusterNames(t *testing.T) {
 func TestReplacedNode(t *testing.T) {
 	t.Parallel()
 	soon := func(cfg *agent.Config) { cfg.ReclaimTimeout = 500 * time.Millisecond }
-	agents := agenttest.Cluster(t, "r", 3, func(_ int, cfg *agent.Config) { soon(cfg) })
-	agenttest.Stop(t, agents[2])
-	again := agenttest.Start(t, "r-3", func(cfg *agent.Config) {
+	agents := nodetest.Cluster(t, "r", 3, func(_ int, cfg *agent.Config) { soon(cfg) })
+	nodetest.Stop(t, agents[2])
+	again := nodetest.Start(t, "r-3", func(cfg *agent.Config) {
 		soon(cfg)
 		cfg.StartJoin = []string{agents[0].GossipAddr()}
 	})
-	for _, a := range []*agent.Agent{agents[0], agents[1], again} {
-		agenttest.WaitFor(t, a, "r-3 at its new address", func(members []api.Member) bool {
+	for _, a := range []*node.Agent{agents[0], agents[1], again} {
+		nodetest.WaitFor(t, a, "r-3 at its new address", func(members []api.Member) bool {
 			m := clustertest.Member(members, "r-3")
 			return m.Status == "alive" && net.JoinHostPort(m.Addr.String(), strconv.Itoa(int(m.Port))) == again.GossipAddr()
 		})
@@ -59,8 +61,8 @@ func TestReplacedNode(t *testing.T) {
 // exits.
 func TestNameTaken(t *testing.T) {
 	t.Parallel()
-	agents := agenttest.Cluster(t, "v", 3, nil)
-	twin := agenttest.Start(t, "v-3", func(cfg *agent.Config) { cfg.StartJoin = []string{agents[0].GossipAddr()} })
+	agents := nodetest.Cluster(t, "v", 3, nil)
+	twin := nodetest.Start(t, "v-3", func(cfg *agent.Config) { cfg.StartJoin = []string{agents[0].GossipAddr()} })
 	select {
 	case <-twin.Done():
 		if err := twin.Err(); err == nil || !strings.Contains(err.Error(), "set another node_name") {
@@ -69,7 +71,7 @@ func TestNameTaken(t *testing.T) {
 	case <-time.After(time.Minute):
 		t.Error("it stays")
 	}
-	agenttest.WaitMembers(t, agents[0], 3, "alive")
+	nodetest.WaitMembers(t, agents[0], 3, "alive")
 	select {
 	case <-agents[2].Done():
 		t.Error("the one who was there first goes")

@@ -6,6 +6,8 @@ import (
 
 	"github.com/gossip/gossip/agent"
 	"github.com/gossip/gossip/agent/agenttest"
+	"github.com/gossip/gossip/agent/internal/node"
+	"github.com/gossip/gossip/agent/internal/node/nodetest"
 	"github.com/gossip/gossip/agent/internal/simulation/harness"
 )
 
@@ -19,14 +21,14 @@ func TestOpenRPCIsWarnedOf(t *testing.T) {
 		cfg := agenttest.Config("x")
 		cfg.RPCAddr, cfg.RPCAuth = tt.addr, tt.auth
 		log := &harness.Buffer{}
-		a, err := agent.New(cfg, agent.Options{LogOutput: log})
+		a, err := node.New(cfg, node.Options{LogOutput: log})
 		if err != nil {
 			t.Fatal(err)
 		}
 		if err := a.Start(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		agenttest.Stop(t, a)
+		nodetest.Stop(t, a)
 		if n := strings.Count(log.String(), "[WARN] agent.ipc: RPC is open to the network"); n != tt.want {
 			t.Errorf("%s with token %q: %d warnings, want %d:\n%s", tt.addr, string(tt.auth), n, tt.want, log)
 		}

@@ -62,7 +62,7 @@ func partition(t *testing.T, n int, seeds bool) {
 	// removed.
 	heardOfLeave := func(at string, i int, status string) bool { return i == n-2 && onRight(at) && status == "left" }
 	b.Sees(n/2-2, onRight, time.Minute)
-	if err := b.Agents[name(n-3)].ForceLeave(t.Context(), name(n-2), true); err != nil {
+	if err := b.Agents[name(n-3)].Session().ForceLeave(t.Context(), name(n-2), true); err != nil {
 		t.Error(err)
 	}
 	b.Sees(n/2, onLeft, 2*time.Minute)

@@ -9,8 +9,9 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent"
-	"github.com/gossip/gossip/agent/agenttest"
 	"github.com/gossip/gossip/agent/agenttest/loopback"
+	"github.com/gossip/gossip/agent/internal/node"
+	"github.com/gossip/gossip/agent/internal/node/nodetest"
 )
 
 // often sets a short interval for attempts to reach lost members.
@@ -29,16 +30,16 @@ func TestSeedsAreFoundInTheEnd(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	a := agenttest.Start(t, "a", nil)
-	b := agenttest.Start(t, "b", func(cfg *agent.Config) {
+	a := nodetest.Start(t, "a", nil)
+	b := nodetest.Start(t, "b", func(cfg *agent.Config) {
 		often(cfg)
 		cfg.StartJoin = []string{a.GossipAddr(), late, "localhost:" + port}
 	})
-	agenttest.WaitMembers(t, b, 2, "alive")
-	c := agenttest.Start(t, "c", func(cfg *agent.Config) { cfg.Bind = late })
-	d := agenttest.Start(t, "d", func(cfg *agent.Config) { cfg.Bind = named })
-	for _, x := range []*agent.Agent{a, b, c, d} {
-		agenttest.WaitMembers(t, x, 4, "alive")
+	nodetest.WaitMembers(t, b, 2, "alive")
+	c := nodetest.Start(t, "c", func(cfg *agent.Config) { cfg.Bind = late })
+	d := nodetest.Start(t, "d", func(cfg *agent.Config) { cfg.Bind = named })
+	for _, x := range []*node.Agent{a, b, c, d} {
+		nodetest.WaitMembers(t, x, 4, "alive")
 	}
 }
 
@@ -46,7 +47,7 @@ func TestSeedsAreFoundInTheEnd(t *testing.T) {
 // a restart, it finds them again, although they no longer search.
 func TestWholeSiteOutage(t *testing.T) {
 	t.Parallel()
-	first, second := agenttest.Start(t, "w-1", nil), agenttest.Start(t, "w-2", nil)
+	first, second := nodetest.Start(t, "w-1", nil), nodetest.Start(t, "w-2", nil)
 	path := filepath.Join(t.TempDir(), "snapshot")
 	long := time.Now().Add(-20 * time.Hour).Unix()
 	text := fmt.Sprintf("alive: w-1 %[1]s\nnot-alive: w-1\n# gossip:seen failed %[3]d %[1]s w-1\n# gossip:seen left %[3]d %[2]s w-2\nclock: 7\n",
@@ -54,8 +55,8 @@ func TestWholeSiteOutage(t *testing.T) {
 	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	last := agenttest.Start(t, "w-3", func(cfg *agent.Config) { cfg.SnapshotPath = path })
-	for _, a := range []*agent.Agent{first, second, last} {
-		agenttest.WaitMembers(t, a, 3, "alive")
+	last := nodetest.Start(t, "w-3", func(cfg *agent.Config) { cfg.SnapshotPath = path })
+	for _, a := range []*node.Agent{first, second, last} {
+		nodetest.WaitMembers(t, a, 3, "alive")
 	}
 }

@@ -137,7 +137,7 @@ func TestRestartAfterGradualLosses(t *testing.T) {
 		b.Start("a", b.addr("a"), func(cfg *agent.Config) { cfg.DataDir, cfg.RetryJoin = b.dir, []string{b.addr("b").String()} })
 		time.Sleep(time.Second)
 		b.check("after the restart", "a", true, true)
-		if err := b.Agents["a"].ForceLeave(t.Context(), "c", true); err != nil {
+		if err := b.Agents["a"].Session().ForceLeave(t.Context(), "c", true); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(2 * time.Second)

@@ -13,6 +13,8 @@ import (
 	"github.com/gossip/gossip/agent"
 	"github.com/gossip/gossip/agent/agenttest"
 	"github.com/gossip/gossip/agent/agenttest/loopback"
+	"github.com/gossip/gossip/agent/internal/node"
+	"github.com/gossip/gossip/agent/internal/node/nodetest"
 )
 
 // TestEventsDuringRestart: an agent that restarts handles each missed event once, no matter how it
@@ -34,9 +36,9 @@ func TestEventsDuringRestart(t *testing.T) {
 			t.Parallel()
 			dir := t.TempDir()
 			handled := filepath.Join(dir, "handled")
-			a := agenttest.Start(t, "a", nil)
-			start := func() *agent.Agent {
-				b := agenttest.Start(t, "b", func(cfg *agent.Config) {
+			a := nodetest.Start(t, "a", nil)
+			start := func() *node.Agent {
+				b := nodetest.Start(t, "b", func(cfg *agent.Config) {
 					change(cfg, dir, a.GossipAddr())
 					cfg.EventHandlers = []string{handler + handled}
 				})
@@ -45,7 +47,7 @@ func TestEventsDuringRestart(t *testing.T) {
 			var want []string
 			fire := func(name string) {
 				t.Helper()
-				if err := a.UserEvent(name, nil, false); err != nil {
+				if err := a.Session().UserEvent(name, nil, false); err != nil {
 					t.Fatal(err)
 				}
 				want = append(want, name)
@@ -69,11 +71,11 @@ func TestEventsDuringRestart(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			agenttest.WaitMembers(t, b, 2, "alive")
+			nodetest.WaitMembers(t, b, 2, "alive")
 			for i := range 5 {
 				fire(fmt.Sprintf("%d-up", i))
 				check()
-				agenttest.Stop(t, b)
+				nodetest.Stop(t, b)
 				fire(fmt.Sprintf("%d-x-down", i))
 				fire(fmt.Sprintf("%d-y-down", i))
 				b = start()
@@ -90,15 +92,15 @@ func TestRestartWithoutMemory(t *testing.T) {
 	t.Parallel()
 	addr := loopback.Addr(t)
 	first := func(cfg *agent.Config) { cfg.Bind, cfg.Profile = addr, "wan" }
-	a := agenttest.Start(t, "a", first)
+	a := nodetest.Start(t, "a", first)
 	for _, name := range []string{"b", "c"} {
-		agenttest.Start(t, name, func(cfg *agent.Config) { cfg.StartJoin, cfg.Profile = []string{addr}, "wan" })
+		nodetest.Start(t, name, func(cfg *agent.Config) { cfg.StartJoin, cfg.Profile = []string{addr}, "wan" })
 	}
-	agenttest.WaitMembers(t, a, 3, "alive")
-	agenttest.Stop(t, a)
-	a = agenttest.Start(t, "a", first)
+	nodetest.WaitMembers(t, a, 3, "alive")
+	nodetest.Stop(t, a)
+	a = nodetest.Start(t, "a", first)
 	start := time.Now()
-	agenttest.WaitMembers(t, a, 3, "alive")
+	nodetest.WaitMembers(t, a, 3, "alive")
 	if took := time.Since(start); took > 15*time.Second {
 		t.Errorf("the agent was alone for %v", took)
 	}

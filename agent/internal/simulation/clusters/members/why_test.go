@@ -8,6 +8,7 @@ import (
 	"github.com/gossip/gossip/agent"
 	"github.com/gossip/gossip/agent/agenttest"
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/node/nodetest"
 	"github.com/gossip/gossip/agent/internal/simulation/clustertest"
 )
 
@@ -24,24 +25,24 @@ func kinds(resp api.WhyResponse, by string) string {
 
 func TestWhy(t *testing.T) {
 	t.Parallel()
-	agents := agenttest.Cluster(t, "w", 3, nil)
-	c := agenttest.Dial(t, agents[0])
+	agents := nodetest.Cluster(t, "w", 3, nil)
+	c := nodetest.Dial(t, agents[0])
 	for i := range 12 { // so that the history does not fit into a packet
 		tags := map[string]string{"role": "db", "note": strings.Repeat(string(rune('a'+i)), 100)}
-		if err := agents[2].UpdateTags(t.Context(), tags, nil); err != nil {
+		if err := agents[2].Session().UpdateTags(t.Context(), tags, nil); err != nil {
 			t.Fatal(err)
 		}
 	}
-	agenttest.WaitFor(t, agents[0], "the new tag", func(m []api.Member) bool { return clustertest.Member(m, "w-3").Tags["role"] == "db" })
-	agenttest.Stop(t, agents[2])
+	nodetest.WaitFor(t, agents[0], "the new tag", func(m []api.Member) bool { return clustertest.Member(m, "w-3").Tags["role"] == "db" })
+	nodetest.Stop(t, agents[2])
 	for _, a := range agents[:2] {
-		agenttest.WaitFor(t, a, "w-3 failed", func(m []api.Member) bool { return clustertest.Member(m, "w-3").Status == "failed" })
+		nodetest.WaitFor(t, a, "w-3 failed", func(m []api.Member) bool { return clustertest.Member(m, "w-3").Status == "failed" })
 	}
 	if err := c.ForceLeave(t.Context(), "w-3", false); err != nil {
 		t.Fatal(err)
 	}
 	for _, a := range agents[:2] {
-		agenttest.WaitFor(t, a, "w-3 left", func(m []api.Member) bool { return clustertest.Member(m, "w-3").Status == "left" })
+		nodetest.WaitFor(t, a, "w-3 left", func(m []api.Member) bool { return clustertest.Member(m, "w-3").Status == "left" })
 	}
 	var resp api.WhyResponse
 	agenttest.Poll(t, "all of the story", func() bool {
@@ -84,7 +85,7 @@ func TestWhy(t *testing.T) {
 func TestWhyWithSerf(t *testing.T) {
 	t.Parallel()
 	a := withSerf(t, func(cfg *agent.Config) { cfg.EncryptKey = "" })
-	resp, err := agenttest.Dial(t, a).Why(t.Context(), api.WhyRequest{Node: "stock", All: true})
+	resp, err := nodetest.Dial(t, a).Why(t.Context(), api.WhyRequest{Node: "stock", All: true})
 	if err != nil || !resp.Serf || !strings.Contains(kinds(resp, "ours"), "join") {
 		t.Fatalf("got %+v, %v", resp, err)
 	}

@@ -77,9 +77,9 @@ func (c *churn) round(n int) {
 	c.Must(c.Register(n, definition))
 	for i := range 8 {
 		coalesce := i%2 == 0
-		c.Must(c.Nth(n).UserEvent(fmt.Sprint(name, "-", i), []byte("payload"), coalesce))
+		c.Must(c.Nth(n).Session().UserEvent(fmt.Sprint(name, "-", i), []byte("payload"), coalesce))
 	}
-	_, err := c.Nth(n).Query(ctx, api.QueryRequest{Name: name, Timeout: time.Second})
+	_, err := c.Nth(n).Session().Query(ctx, api.QueryRequest{Name: name, Timeout: time.Second})
 	c.Must(err)
 	time.Sleep(2 * time.Second)
 	if m, ok := c.lasting.View().Load().Member(inmemory.Name(n)); !ok || len(m.Registered) != 1 {
@@ -87,7 +87,7 @@ func (c *churn) round(n int) {
 	}
 
 	stopWatching()
-	_, err = c.lasting.ServiceDeregister(ctx, api.ServiceDeregisterRequest{ID: name})
+	_, err = c.lasting.Session().ServiceDeregister(ctx, api.ServiceDeregisterRequest{ID: name})
 	c.Must(err)
 	if n%2 == 0 {
 		c.Must(c.Nth(n).Leave(ctx))

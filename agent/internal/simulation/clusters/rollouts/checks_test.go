@@ -13,7 +13,7 @@ import (
 
 func (f *fleet) register(i int, definition string) {
 	f.t.Helper()
-	_, err := f.hosts[i].agent.ServiceRegister(f.t.Context(), api.ServiceRegisterRequest{Definition: []byte(definition)})
+	_, err := f.hosts[i].agent.Session().ServiceRegister(f.t.Context(), api.ServiceRegisterRequest{Definition: []byte(definition)})
 	f.must(err)
 }
 
@@ -65,7 +65,7 @@ func TestOtherServiceThatBreaksPauses(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			withFleet(t, 2, "v1", func(t *testing.T, f *fleet) {
 				report := func(status service.Status) {
-					_, err := f.hosts[0].agent.CheckUpdate(t.Context(), api.CheckUpdateRequest{ID: "service:worker", Status: status})
+					_, err := f.hosts[0].agent.Session().CheckUpdate(t.Context(), api.CheckUpdateRequest{ID: "service:worker", Status: status})
 					f.must(err)
 				}
 				f.register(0, `{"name":"worker","check":{"ttl":"1h","status":"passing"}}`)
@@ -115,7 +115,7 @@ func TestWatchEndsWithANewRun(t *testing.T) {
 		time.Sleep(3 * time.Second)
 		f.start(1, "v2", func(o *api.RolloutOptions) { o.Service, o.Watch = "worker", new(api.Duration(10*time.Millisecond)) })
 		f.await(0, inPhase(0, api.PhaseUpdated))
-		_, err := f.hosts[0].agent.CheckUpdate(t.Context(), api.CheckUpdateRequest{ID: "service:app", Status: "critical"})
+		_, err := f.hosts[0].agent.Session().CheckUpdate(t.Context(), api.CheckUpdateRequest{ID: "service:app", Status: "critical"})
 		f.must(err)
 		f.result(1, api.RolloutRolledBack, "web0 failed: the check of worker")
 	})

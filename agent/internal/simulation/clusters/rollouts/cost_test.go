@@ -11,11 +11,12 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/gossip/gossip/agent"
 	"github.com/gossip/gossip/agent/agenttest"
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/client"
 	"github.com/gossip/gossip/agent/internal/host"
+	"github.com/gossip/gossip/agent/internal/node"
+	"github.com/gossip/gossip/agent/internal/node/nodetest"
 )
 
 // Without a rollout, each agent has one goroutine for rollouts, which waits for changes of entries.
@@ -108,7 +109,7 @@ func BenchmarkWave(b *testing.B) {
 	}
 	var runs atomic.Int64
 	agents := startAgents(b, size, func() { runs.Add(1) })
-	cfg, cl := client.Config{Addr: agents[size-1].RPCAddr()}, agenttest.Dial(b, agents[size-1])
+	cfg, cl := client.Config{Addr: agents[size-1].RPCAddr()}, nodetest.Dial(b, agents[size-1])
 	rollouts := int64(0)
 	for _, members := range sizes {
 		b.Run(fmt.Sprint("members=", members), func(b *testing.B) {
@@ -138,13 +139,13 @@ func BenchmarkWave(b *testing.B) {
 }
 
 // startAgents returns a cluster in which each agent has a data directory and the service web.
-func startAgents(b *testing.B, n int, handler func()) []*agent.Agent {
-	var agents []*agent.Agent
+func startAgents(b *testing.B, n int, handler func()) []*node.Agent {
+	var agents []*node.Agent
 	ctx := host.With(b.Context(), host.Host{Shell: func(string, []string, []byte) error { handler(); return nil }})
 	b.Cleanup(func() { // at once, or the remaining agents would examine each failure
 		var all sync.WaitGroup
 		for _, a := range agents {
-			all.Go(func() { agenttest.Stop(b, a) })
+			all.Go(func() { nodetest.Stop(b, a) })
 		}
 		all.Wait()
 	})
@@ -154,7 +155,7 @@ func startAgents(b *testing.B, n int, handler func()) []*agent.Agent {
 		if i > 0 {
 			cfg.StartJoin = []string{agents[0].GossipAddr()}
 		}
-		a, err := agent.New(cfg, agent.Options{})
+		a, err := node.New(cfg, node.Options{})
 		if err == nil {
 			err = a.Start(ctx)
 		}
@@ -162,7 +163,7 @@ func startAgents(b *testing.B, n int, handler func()) []*agent.Agent {
 			b.Fatal(err)
 		}
 		agents = append(agents, a)
-		if _, err := a.ServiceRegister(ctx, api.ServiceRegisterRequest{Definition: []byte(`{"name":"web","port":80}`)}); err != nil {
+		if _, err := a.Session().ServiceRegister(ctx, api.ServiceRegisterRequest{Definition: []byte(`{"name":"web","port":80}`)}); err != nil {
 			b.Fatal(err)
 		}
 	}

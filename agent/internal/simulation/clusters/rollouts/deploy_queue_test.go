@@ -22,7 +22,7 @@ func (f *fleet) occupy() {
 // startOther starts a rollout of a service of its own, so that it takes no turns with others.
 func (f *fleet) startOther() {
 	service := "other" + f.key[len("other/"):]
-	_, err := f.hosts[0].agent.ServiceRegister(f.t.Context(), api.ServiceRegisterRequest{Definition: fmt.Appendf(nil, `{"name":%q,"port":81}`, service)})
+	_, err := f.hosts[0].agent.Session().ServiceRegister(f.t.Context(), api.ServiceRegisterRequest{Definition: fmt.Appendf(nil, `{"name":%q,"port":81}`, service)})
 	f.must(err)
 	f.start(0, "1", func(o *api.RolloutOptions) {
 		o.Service, o.Watch, o.NoDrain, o.Force = service, seconds(3600), true, true

@@ -27,7 +27,7 @@ func TestRetire(t *testing.T) {
 			if err := cl.DeployRetire(t.Context(), "web"); err == nil || !strings.Contains(err.Error(), "is still on "+name(i)) {
 				t.Fatalf("with hosts: %v", err)
 			}
-			_, err := s.agent.ServiceDeregister(t.Context(), api.ServiceDeregisterRequest{ID: "web"})
+			_, err := s.agent.Session().ServiceDeregister(t.Context(), api.ServiceDeregisterRequest{ID: "web"})
 			f.must(err)
 			time.Sleep(3 * time.Second)
 		}

@@ -103,7 +103,7 @@ func (f *fleet) endsWith(release string) {
 }
 
 func (f *fleet) maintain(i int, on, force bool) error {
-	_, err := f.hosts[i].agent.ServiceMaintenance(f.t.Context(), api.ServiceMaintenanceRequest{On: on, Force: force})
+	_, err := f.hosts[i].agent.Session().ServiceMaintenance(f.t.Context(), api.ServiceMaintenanceRequest{On: on, Force: force})
 	time.Sleep(time.Second)
 	return err
 }
@@ -139,7 +139,7 @@ func TestDeployRefusesBeforeAnyChange(t *testing.T) {
 		db := func(r *client.DeployRequest) { r.Service = "db" }
 		f.job(0, "v1", db).fails(`no host has a service "db"`)
 		register := func(definition string) {
-			_, err := f.hosts[1].agent.ServiceRegister(t.Context(), api.ServiceRegisterRequest{Definition: []byte(definition)})
+			_, err := f.hosts[1].agent.Session().ServiceRegister(t.Context(), api.ServiceRegisterRequest{Definition: []byte(definition)})
 			f.must(err)
 			time.Sleep(time.Second)
 		}

@@ -170,7 +170,7 @@ func TestMemberThatLosesItsDataIsUpdatedAgain(t *testing.T) {
 // After a restart, the checks of a member have time to pass. The rollout must not advance meanwhile.
 func TestRestartedMemberMustPassBeforeThePromotion(t *testing.T) {
 	withDisks(t, 3, "v1", []int{0}, func(t *testing.T, f *fleet) {
-		_, err := f.hosts[0].agent.ServiceRegister(t.Context(), api.ServiceRegisterRequest{
+		_, err := f.hosts[0].agent.Session().ServiceRegister(t.Context(), api.ServiceRegisterRequest{
 			Definition: []byte(`{"name":"web","port":80,"check":{"ttl":"2s"}}`),
 		})
 		f.must(err)

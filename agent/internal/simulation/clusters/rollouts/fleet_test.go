@@ -19,6 +19,7 @@ import (
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/client"
 	"github.com/gossip/gossip/agent/internal/host"
+	"github.com/gossip/gossip/agent/internal/node"
 	"github.com/gossip/gossip/agent/internal/registry/check"
 	"github.com/gossip/gossip/agent/internal/simulation/harness"
 	"github.com/gossip/gossip/agent/internal/simulation/inmemory"
@@ -52,7 +53,7 @@ type fleet struct {
 type server struct {
 	index   int
 	dir     string
-	agent   *agent.Agent // nil while it is down
+	agent   *node.Agent // nil while it is down
 	sockets *simnet.Loopback
 	stop    context.CancelFunc
 	root    *installer // nil with a handler of the user
@@ -145,7 +146,7 @@ func (f *fleet) boot(i int) {
 	for other := range min(i, 2) {
 		cfg.RetryJoin, cfg.RetryInterval = append(cfg.RetryJoin, addr(other).String()), time.Second
 	}
-	a, err := agent.New(cfg, agent.Options{})
+	a, err := node.New(cfg, node.Options{})
 	f.must(err)
 	ctx, stop := context.WithCancel(f.t.Context())
 	sockets := new(simnet.Loopback)
@@ -158,8 +159,8 @@ func (f *fleet) boot(i int) {
 		Check: probe, DialInstaller: f.dialInstaller(s), DialService: s.dial,
 		Shell: func(_ string, env []string, value []byte) error { return f.handle(s, env, string(value)) },
 	}))
-	if known, _ := a.Services(ctx, api.ServicesRequest{}); len(known.Services) == 0 {
-		_, err = a.ServiceRegister(ctx, api.ServiceRegisterRequest{Definition: []byte(`{"name":"web","port":80,"check":{"ttl":"1h"}}`)})
+	if known, _ := a.Session().Services(ctx, api.ServicesRequest{}); len(known.Services) == 0 {
+		_, err = a.Session().ServiceRegister(ctx, api.ServiceRegisterRequest{Definition: []byte(`{"name":"web","port":80,"check":{"ttl":"1h"}}`)})
 		f.must(err)
 	}
 	f.mu.Lock()
@@ -271,14 +272,14 @@ func (f *fleet) install(s *server, release string) error {
 	return nil
 }
 
-func web(a *agent.Agent, member string) service.Instance {
+func web(a *node.Agent, member string) service.Instance {
 	if m, ok := a.View().Load().Member(member); ok && len(m.Registered) > 0 && m.Status.String() == api.StatusAlive {
 		return m.Registered[0]
 	}
 	return service.Instance{}
 }
 
-func (f *fleet) check(ctx context.Context, s *server, a *agent.Agent) {
+func (f *fleet) check(ctx context.Context, s *server, a *node.Agent) {
 	for ctx.Err() == nil {
 		req := api.CheckUpdateRequest{ID: "service:web", Status: service.Critical, Output: "500 Internal Server Error"}
 		f.mu.Lock()
@@ -293,13 +294,13 @@ func (f *fleet) check(ctx context.Context, s *server, a *agent.Agent) {
 			req.Status, req.Output = service.Warning, "429 Too Many Requests"
 		}
 		f.mu.Unlock()
-		_, _ = a.CheckUpdate(ctx, req) // fails while the agent stops
+		_, _ = a.Session().CheckUpdate(ctx, req) // fails while the agent stops
 		time.Sleep(time.Second)
 	}
 }
 
 // countDrains looks at all hosts whenever the view of one changes.
-func (f *fleet) countDrains(ctx context.Context, a *agent.Agent) {
+func (f *fleet) countDrains(ctx context.Context, a *node.Agent) {
 	for ctx.Err() == nil {
 		_, next := a.View().Watch()
 		drained := len(f.drained())

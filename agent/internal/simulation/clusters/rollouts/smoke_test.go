@@ -67,7 +67,7 @@ func (s *site) addHost(disk bool) {
 func (s *site) setPaths(i int, paths string) {
 	definition := fmt.Appendf(nil, `{"name":"web","port":80,"meta":{"gossip-smoke":%q},
 		"check":{"http":"/health","interval":"2s","redirects":"local","header":{"Host":["shop.test"]}}}`, paths)
-	_, err := s.hosts[i].agent.ServiceRegister(s.t.Context(), api.ServiceRegisterRequest{Definition: definition})
+	_, err := s.hosts[i].agent.Session().ServiceRegister(s.t.Context(), api.ServiceRegisterRequest{Definition: definition})
 	s.must(err)
 }
 
@@ -336,7 +336,7 @@ func TestSmokeTakesLittleTime(t *testing.T) {
 
 		for _, host := range s.hosts {
 			definition := []byte(`{"name":"web","port":80,"check":{"tcp":"80","interval":"2s"}}`)
-			_, err := host.agent.ServiceRegister(t.Context(), api.ServiceRegisterRequest{Definition: definition})
+			_, err := host.agent.Session().ServiceRegister(t.Context(), api.ServiceRegisterRequest{Definition: definition})
 			s.must(err)
 		}
 		time.Sleep(5 * time.Second)
@@ -401,7 +401,7 @@ func TestDeployNamesTheSmokeTest(t *testing.T) {
 		withSite(t, 2, false, func(_ *testing.T, s *site) {
 			s.setPaths(0, "")
 			definition := []byte(`{"name":"web","port":80,"check":{"http":"http://127.0.0.1:9000/health","interval":"2s"}}`)
-			_, err := s.hosts[1].agent.ServiceRegister(s.t.Context(), api.ServiceRegisterRequest{Definition: definition})
+			_, err := s.hosts[1].agent.Session().ServiceRegister(s.t.Context(), api.ServiceRegisterRequest{Definition: definition})
 			s.must(err)
 			time.Sleep(5 * time.Second)
 			s.warns(s.job(1, "v2").succeeds(), "no smoke test runs on web1, so")

@@ -111,7 +111,7 @@ func TestUndosOfManyServices(t *testing.T) {
 		var first []bundle.HostKey
 		for _, name := range root.services {
 			definition := fmt.Appendf(nil, `{"name":%q,"port":81,"check":{"ttl":"24h"}}`, name)
-			_, err := f.hosts[0].agent.ServiceRegister(t.Context(), api.ServiceRegisterRequest{Definition: definition})
+			_, err := f.hosts[0].agent.Session().ServiceRegister(t.Context(), api.ServiceRegisterRequest{Definition: definition})
 			f.must(err)
 			key, err := bundle.NewKey(name)
 			f.must(err)
@@ -146,7 +146,7 @@ func TestUndosOfManyServices(t *testing.T) {
 func (f *fleet) deployPassing(i int, name, release string, change func(*client.DeployRequest)) client.DeployResult {
 	j := f.job(i, release, change, func(r *client.DeployRequest) { r.Service, r.Options.Watch = name, seconds(0) })
 	for {
-		_, err := f.hosts[0].agent.CheckUpdate(f.t.Context(), api.CheckUpdateRequest{ID: "service:" + name, Status: service.Passing})
+		_, err := f.hosts[0].agent.Session().CheckUpdate(f.t.Context(), api.CheckUpdateRequest{ID: "service:" + name, Status: service.Passing})
 		f.must(err)
 		select {
 		case <-j.done:

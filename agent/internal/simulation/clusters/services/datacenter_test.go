@@ -9,11 +9,13 @@ import (
 
 	"github.com/gossip/gossip/agent"
 	"github.com/gossip/gossip/agent/agenttest"
+	"github.com/gossip/gossip/agent/internal/node"
+	"github.com/gossip/gossip/agent/internal/node/nodetest"
 	"github.com/gossip/gossip/agent/internal/simulation/clustertest"
 )
 
 // lookUp returns the addresses of a name at the DNS server of an agent.
-func lookUp(t *testing.T, a *agent.Agent, name string) string {
+func lookUp(t *testing.T, a *node.Agent, name string) string {
 	t.Helper()
 	r := net.Resolver{PreferGo: true, Dial: func(ctx context.Context, network, _ string) (net.Conn, error) {
 		return new(net.Dialer).DialContext(ctx, network, a.DNSAddr())
@@ -25,7 +27,7 @@ func lookUp(t *testing.T, a *agent.Agent, name string) string {
 
 func TestDatacenterAndNodeMeta(t *testing.T) {
 	t.Parallel()
-	a := agenttest.Start(t, "site-a", func(cfg *agent.Config) {
+	a := nodetest.Start(t, "site-a", func(cfg *agent.Config) {
 		cfg.DNSAddr, cfg.HTTPAddr, cfg.DNS.AltZones = "127.0.0.1:0", "127.0.0.1:0", []string{"consul."}
 		cfg.Datacenter, cfg.NodeMeta = "eu", map[string]string{"rack": "r1"}
 	})

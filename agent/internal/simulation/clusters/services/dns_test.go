@@ -10,6 +10,7 @@ import (
 	"github.com/gossip/gossip/agent"
 	"github.com/gossip/gossip/agent/agenttest"
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/node/nodetest"
 	"github.com/gossip/gossip/agent/internal/simulation/harness"
 )
 
@@ -18,11 +19,11 @@ import (
 func TestServicesInDNS(t *testing.T) {
 	t.Parallel()
 	dig := harness.Program(t, "dig")
-	a := agenttest.Start(t, "dns-a", func(cfg *agent.Config) {
+	a := nodetest.Start(t, "dns-a", func(cfg *agent.Config) {
 		cfg.DNSAddr = "127.0.0.1:0"
 		cfg.DNS.AltZones = []string{"consul."}
 	})
-	b := agenttest.Start(t, "dns-b", func(cfg *agent.Config) {
+	b := nodetest.Start(t, "dns-b", func(cfg *agent.Config) {
 		cfg.StartJoin = []string{a.GossipAddr()}
 	})
 	for _, definition := range []string{
@@ -31,7 +32,7 @@ func TestServicesInDNS(t *testing.T) {
 		`{"name": "db", "port": 5432, "address": "db.invalid"}`,
 		`{"name": "job", "port": 1, "check": {"ttl": "1h"}}`,
 	} {
-		if _, err := b.ServiceRegister(t.Context(), api.ServiceRegisterRequest{Definition: []byte(definition)}); err != nil {
+		if _, err := b.Session().ServiceRegister(t.Context(), api.ServiceRegisterRequest{Definition: []byte(definition)}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -63,11 +64,11 @@ func TestServicesInDNS(t *testing.T) {
 	check("_web._v1.service.consul SRV", "1 1 8001 dns-b.node.consul.")
 	check("dns-b.node.consul", "127.0.0.1")
 
-	if _, err := b.CheckUpdate(t.Context(), api.CheckUpdateRequest{ID: "service:job", Status: "passing"}); err != nil {
+	if _, err := b.Session().CheckUpdate(t.Context(), api.CheckUpdateRequest{ID: "service:job", Status: "passing"}); err != nil {
 		t.Fatal(err)
 	}
 	check("job.service.gossip", "127.0.0.1")
-	if _, err := b.ServiceMaintenance(t.Context(), api.ServiceMaintenanceRequest{ID: "web-2", On: true}); err != nil {
+	if _, err := b.Session().ServiceMaintenance(t.Context(), api.ServiceMaintenanceRequest{ID: "web-2", On: true}); err != nil {
 		t.Fatal(err)
 	}
 	check("web.service.consul", "127.0.0.1")

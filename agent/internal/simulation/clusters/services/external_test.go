@@ -13,6 +13,8 @@ import (
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/client"
 	"github.com/gossip/gossip/agent/internal/entries/export"
+	"github.com/gossip/gossip/agent/internal/node"
+	"github.com/gossip/gossip/agent/internal/node/nodetest"
 	"github.com/gossip/gossip/agent/internal/simulation/clustertest"
 	"github.com/gossip/gossip/agent/service"
 )
@@ -21,7 +23,7 @@ func withAllReaders(_ int, cfg *agent.Config) {
 	cfg.DNSAddr, cfg.HTTPAddr, cfg.DNS.AltZones = "127.0.0.1:0", "127.0.0.1:0", []string{"consul."}
 }
 
-func mustPut(t *testing.T, a *agent.Agent, path, body string) {
+func mustPut(t *testing.T, a *node.Agent, path, body string) {
 	t.Helper()
 	var got string
 	agenttest.Poll(t, path, func() bool { // until the agent has the entries of its cluster
@@ -43,9 +45,9 @@ func active(members []api.Member) (names []string) {
 }
 
 // awaitReaders waits until all readers of an agent send the traffic of db to these of x1 and x2.
-func awaitReaders(t *testing.T, a *agent.Agent, w *client.Watcher, want ...string) {
+func awaitReaders(t *testing.T, a *node.Agent, w *client.Watcher, want ...string) {
 	t.Helper()
-	c, state := agenttest.Dial(t, a), ""
+	c, state := nodetest.Dial(t, a), ""
 	agenttest.Poll(t, fmt.Sprint("traffic to ", want), func() bool {
 		nodes, _, _ := c.Nodes(t.Context()) // an error gives none
 		watched, _ := w.Watch()
@@ -67,7 +69,7 @@ func awaitReaders(t *testing.T, a *agent.Agent, w *client.Watcher, want ...strin
 	}, func() string { return state })
 }
 
-func watchNodes(t *testing.T, a *agent.Agent, external bool) *client.Watcher {
+func watchNodes(t *testing.T, a *node.Agent, external bool) *client.Watcher {
 	w := client.NewWatcher(client.WatcherConfig{Client: client.Config{Addr: a.RPCAddr()}, External: external})
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan struct{})
@@ -79,13 +81,13 @@ func watchNodes(t *testing.T, a *agent.Agent, external bool) *client.Watcher {
 // TestExternalServices: all readers follow them, also when the agent that registered them is gone.
 func TestExternalServices(t *testing.T) {
 	t.Parallel()
-	agents := agenttest.Cluster(t, "extern", 2, withAllReaders)
+	agents := nodetest.Cluster(t, "extern", 2, withAllReaders)
 	a, b := agents[0], agents[1]
-	w, plain, c := watchNodes(t, b, true), watchNodes(t, b, false), agenttest.Dial(t, b)
+	w, plain, c := watchNodes(t, b, true), watchNodes(t, b, false), nodetest.Dial(t, b)
 	mustPut(t, a, "register", `{"Node": "x1", "Address": "10.0.0.1", "NodeMeta": {"role": "primary"}, "Service": {"Service": "db", "Port": 5432},
 		"Check": {"Name": "c", "ServiceID": "db", "Status": "passing", "Definition": {"TCP": "x:1", "Interval": 1000000000}}}`)
 	second := api.ExternalRegisterRequest{Node: "x2", Definition: []byte(`{"name": "db", "address": "10.0.0.2", "port": 5432}`)}
-	if _, err := agenttest.Dial(t, a).ExternalRegister(t.Context(), second); err != nil {
+	if _, err := nodetest.Dial(t, a).ExternalRegister(t.Context(), second); err != nil {
 		t.Fatal(err)
 	}
 	awaitReaders(t, b, w, "x1", "x2")
@@ -100,7 +102,7 @@ func TestExternalServices(t *testing.T) {
 	if err := a.Leave(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	agenttest.Stop(t, a)
+	nodetest.Stop(t, a)
 	if err := c.ForceLeave(t.Context(), gone, true); err != nil {
 		t.Fatal(err)
 	}
@@ -138,8 +140,8 @@ func TestExternalServices(t *testing.T) {
 	}
 
 	dir := t.TempDir()
-	start := func() *agent.Agent {
-		return agenttest.Start(t, "restored", func(cfg *agent.Config) { withAllReaders(0, cfg); cfg.DataDir = dir })
+	start := func() *node.Agent {
+		return nodetest.Start(t, "restored", func(cfg *agent.Config) { withAllReaders(0, cfg); cfg.DataDir = dir })
 	}
 	restored := start()
 	entries, err := export.Parse(backup.Bytes())
@@ -147,11 +149,11 @@ func TestExternalServices(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, e := range entries {
-		if _, err := agenttest.Dial(t, restored).KVWrite(t.Context(), api.KVWrite{Key: e.Key, Value: e.Value}); err != nil {
+		if _, err := nodetest.Dial(t, restored).KVWrite(t.Context(), api.KVWrite{Key: e.Key, Value: e.Value}); err != nil {
 			t.Fatal(err)
 		}
 	}
-	agenttest.Stop(t, restored)
+	nodetest.Stop(t, restored)
 	restored = start()
 	awaitReaders(t, restored, watchNodes(t, restored, true), "x2")
 }

@@ -112,7 +112,7 @@ func (d *databases) set(result service.Status, hosts ...int) {
 }
 
 func (d *databases) drain(n int) {
-	if _, err := d.Agents[inmemory.Name(n)].ServiceMaintenance(d.T.Context(), api.ServiceMaintenanceRequest{ID: "db", On: true, Drain: true}); err != nil {
+	if _, err := d.Agents[inmemory.Name(n)].Session().ServiceMaintenance(d.T.Context(), api.ServiceMaintenanceRequest{ID: "db", On: true, Drain: true}); err != nil {
 		d.T.Fatal(err)
 	}
 	time.Sleep(checkBound)
@@ -157,7 +157,7 @@ func (d *databases) addSite(result service.Status) {
 	d.results[otherSite].Store(result)
 	d.Start(inmemory.Name(otherSite), inmemory.Addr(otherSite), func(cfg *agent.Config) { cfg.Datacenter = "us" })
 	rule := api.KVWrite{Key: failover.Key("db"), Value: []byte(`{"service":"db"}`)}
-	if _, err := d.Agents[inmemory.Name(0)].KVWrite(d.T.Context(), api.KVWriteRequest{Writes: []api.KVWrite{rule}}); err != nil {
+	if _, err := d.Agents[inmemory.Name(0)].Session().KVWrite(d.T.Context(), api.KVWriteRequest{Writes: []api.KVWrite{rule}}); err != nil {
 		d.T.Fatal(err)
 	}
 	time.Sleep(30 * time.Second)

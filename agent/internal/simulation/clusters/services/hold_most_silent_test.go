@@ -53,7 +53,7 @@ func TestHold(t *testing.T) {
 			clustertest.WithCluster(t, 5, offersWeb, func(t *testing.T, b *clustertest.Cluster) {
 				tt.fault(b.Net)
 				time.Sleep(2 * time.Minute)
-				if err := b.Agents[inmemory.Name(0)].UpdateTags(t.Context(), map[string]string{"version": "2"}, nil); err != nil {
+				if err := b.Agents[inmemory.Name(0)].Session().UpdateTags(t.Context(), map[string]string{"version": "2"}, nil); err != nil {
 					t.Fatal(err)
 				}
 				time.Sleep(time.Minute)

@@ -11,15 +11,16 @@ import (
 	"testing"
 
 	"github.com/gossip/gossip/agent"
-	"github.com/gossip/gossip/agent/agenttest"
 	"github.com/gossip/gossip/agent/agenttest/certificate"
 	"github.com/gossip/gossip/agent/agenttest/loopback"
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/client"
+	"github.com/gossip/gossip/agent/internal/node"
+	"github.com/gossip/gossip/agent/internal/node/nodetest"
 )
 
 // get returns the body of a request to the agent.
-func get(t *testing.T, a *agent.Agent, path string) string {
+func get(t *testing.T, a *node.Agent, path string) string {
 	t.Helper()
 	r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+a.HTTPAddr().String()+path, http.NoBody)
 	if err != nil {
@@ -39,7 +40,7 @@ func get(t *testing.T, a *agent.Agent, path string) string {
 
 func TestHTTP(t *testing.T) {
 	t.Parallel()
-	a := agenttest.Start(t, "n1", func(cfg *agent.Config) {
+	a := nodetest.Start(t, "n1", func(cfg *agent.Config) {
 		cfg.HTTPAddr, cfg.DNSAddr, cfg.DataDir = "127.0.0.1:0", "127.0.0.1:0", t.TempDir()
 		cfg.Tags = map[string]string{"role": "web", "port": "80"}
 	})
@@ -72,7 +73,7 @@ func TestTLS(t *testing.T) {
 	t.Parallel()
 	cert, key, trusting := certificate.Files(t)
 	var https, rpc string
-	agenttest.Start(t, "n1", func(cfg *agent.Config) {
+	nodetest.Start(t, "n1", func(cfg *agent.Config) {
 		https, rpc = loopback.Addr(t), loopback.Addr(t)
 		cfg.HTTPSAddr, cfg.RPCTLSAddr, cfg.TLSCert, cfg.TLSKey = https, rpc, cert, key
 	})
@@ -99,7 +100,7 @@ func TestTLS(t *testing.T) {
 func TestUnsavedChanges(t *testing.T) {
 	t.Parallel()
 	var dir, rpc string
-	a := agenttest.Start(t, "n1", func(cfg *agent.Config) {
+	a := nodetest.Start(t, "n1", func(cfg *agent.Config) {
 		cfg.HTTPAddr, cfg.RPCAddr, cfg.DataDir = "127.0.0.1:0", loopback.Addr(t), t.TempDir()
 		dir, rpc = cfg.NodeDir(), cfg.RPCAddr
 	})

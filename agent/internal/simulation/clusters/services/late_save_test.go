@@ -107,14 +107,14 @@ func (f diskFleet) saved(host int, key string) *kv.Entry {
 }
 
 func (f diskFleet) removeWeb(host int) {
-	_, err := f.Nth(host).ServiceDeregister(f.T.Context(), api.ServiceDeregisterRequest{ID: "web"})
+	_, err := f.Nth(host).Session().ServiceDeregister(f.T.Context(), api.ServiceDeregisterRequest{ID: "web"})
 	f.Must(err)
 }
 
 // flap changes the check of the owner, and waits for half a second.
 func (f diskFleet) flap(turn int) {
 	status := []service.Status{service.Critical, service.Passing}[turn%2]
-	_, err := f.Nth(ownerHost).CheckUpdate(f.T.Context(), api.CheckUpdateRequest{ID: "service:web", Status: status})
+	_, err := f.Nth(ownerHost).Session().CheckUpdate(f.T.Context(), api.CheckUpdateRequest{ID: "service:web", Status: status})
 	f.Must(err)
 	time.Sleep(500 * time.Millisecond)
 }

@@ -9,10 +9,12 @@ import (
 	"github.com/gossip/gossip/agent"
 	"github.com/gossip/gossip/agent/agenttest"
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/node"
+	"github.com/gossip/gossip/agent/internal/node/nodetest"
 	"github.com/gossip/gossip/agent/internal/simulation/clustertest"
 )
 
-func mustChange(t *testing.T, a *agent.Agent, path, body string) {
+func mustChange(t *testing.T, a *node.Agent, path, body string) {
 	t.Helper()
 	if got := clustertest.AskConsul(t, a, "PUT agent/"+path, body); !strings.HasPrefix(got, "200") {
 		t.Fatalf("%s: %s", path, got)
@@ -22,7 +24,7 @@ func mustChange(t *testing.T, a *agent.Agent, path, body string) {
 // TestFailedNodeCheck: a failure shows, whatever the name and the output of the check are.
 func TestFailedNodeCheck(t *testing.T) {
 	t.Parallel()
-	a := agenttest.Start(t, "nodecheck", func(cfg *agent.Config) { withAllReaders(0, cfg) })
+	a := nodetest.Start(t, "nodecheck", func(cfg *agent.Config) { withAllReaders(0, cfg) })
 	for n, name := range []string{"disk", " two  spaces "} {
 		id := fmt.Sprint("c", n)
 		mustChange(t, a, "check/register", `{"ID": "`+id+`", "Name": "`+name+`", "TTL": "1h", "Status": "passing"}`)
@@ -42,9 +44,9 @@ func TestFailedNodeCheck(t *testing.T) {
 // TestNodeStopsServicesOfTags: all readers of another agent follow the state of the node.
 func TestNodeStopsServicesOfTags(t *testing.T) {
 	t.Parallel()
-	agents := agenttest.Cluster(t, "tagged", 2, withAllReaders)
+	agents := nodetest.Cluster(t, "tagged", 2, withAllReaders)
 	a, b := agents[0], agents[1]
-	w, c := watchNodes(t, b, false), agenttest.Dial(t, b)
+	w, c := watchNodes(t, b, false), nodetest.Dial(t, b)
 	await := func(what string, want bool) {
 		t.Helper()
 		var readers []bool
@@ -59,7 +61,7 @@ func TestNodeStopsServicesOfTags(t *testing.T) {
 			return err == nil && !slices.Contains(readers, !want)
 		}, func() string { return fmt.Sprint(readers) })
 	}
-	if err := a.UpdateTags(t.Context(), map[string]string{"svc:db": "80"}, nil); err != nil {
+	if err := a.Session().UpdateTags(t.Context(), map[string]string{"svc:db": "80"}, nil); err != nil {
 		t.Fatal(err)
 	}
 	mustChange(t, a, "check/register", `{"Name": "disk", "TTL": "1h", "Status": "passing"}`)
@@ -69,7 +71,7 @@ func TestNodeStopsServicesOfTags(t *testing.T) {
 		await(path, n%2 == 1)
 	}
 	for _, on := range []bool{true, false} {
-		if _, err := a.ServiceMaintenance(t.Context(), api.ServiceMaintenanceRequest{On: on, Drain: true}); err != nil {
+		if _, err := a.Session().ServiceMaintenance(t.Context(), api.ServiceMaintenanceRequest{On: on, Drain: true}); err != nil {
 			t.Fatal(err)
 		}
 		await(fmt.Sprint("drain ", on), !on)

@@ -12,10 +12,12 @@ import (
 	"github.com/gossip/gossip/agent/agenttest"
 	"github.com/gossip/gossip/agent/agenttest/loopback"
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/node"
+	"github.com/gossip/gossip/agent/internal/node/nodetest"
 )
 
 // services returns the services of a member as an agent sees them.
-func services(a *agent.Agent, node string) string {
+func services(a *node.Agent, node string) string {
 	m, ok := a.View().Load().Member(node)
 	if !ok {
 		return "no such member"
@@ -28,13 +30,13 @@ func services(a *agent.Agent, node string) string {
 	return strings.Join(texts, ", ")
 }
 
-func waitServices(t *testing.T, a *agent.Agent, node, want string) {
+func waitServices(t *testing.T, a *node.Agent, node, want string) {
 	t.Helper()
 	agenttest.Poll(t, "services of "+node+": "+want, func() bool { return services(a, node) == want }, func() string { return services(a, node) })
 }
 
 // seenServices records the services of a member as an agent sees them, until the returned function is called.
-func seenServices(t *testing.T, a *agent.Agent, node string) (stop func() []string) {
+func seenServices(t *testing.T, a *node.Agent, node string) (stop func() []string) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())
 	result := make(chan []string, 1)
@@ -57,12 +59,12 @@ func seenServices(t *testing.T, a *agent.Agent, node string) (stop func() []stri
 }
 
 // waitChecked waits until all checks of an agent have run.
-func waitChecked(t *testing.T, a *agent.Agent) {
+func waitChecked(t *testing.T, a *node.Agent) {
 	t.Helper()
 	var resp api.ServicesResponse
 	agenttest.Poll(t, "the first results of all checks", func() bool {
 		var err error
-		if resp, err = a.Services(t.Context(), api.ServicesRequest{}); err != nil || len(resp.Services) == 0 {
+		if resp, err = a.Session().Services(t.Context(), api.ServicesRequest{}); err != nil || len(resp.Services) == 0 {
 			return false
 		}
 		for _, s := range resp.Services {
@@ -86,9 +88,9 @@ func TestServices(t *testing.T) {
 		t.Fatal(err)
 	}
 	dir, bind := t.TempDir(), ""
-	a := agenttest.Start(t, "svc-a", nil)
-	start := func() *agent.Agent {
-		b := agenttest.Start(t, "svc-b", func(cfg *agent.Config) {
+	a := nodetest.Start(t, "svc-a", nil)
+	start := func() *node.Agent {
+		b := nodetest.Start(t, "svc-b", func(cfg *agent.Config) {
 			cfg.DataDir = filepath.Join(dir, "b")
 			cfg.StartJoin = []string{a.GossipAddr()}
 			cfg.Tags = map[string]string{"role": "db"}
@@ -101,7 +103,7 @@ func TestServices(t *testing.T) {
 	}
 	b := start()
 	definition := fmt.Sprintf(`{"name": "web", "port": 80, "check": {"tcp": %q, "interval": "1s"}}`, addr)
-	if _, err := b.ServiceRegister(t.Context(), api.ServiceRegisterRequest{Definition: []byte(definition)}); err != nil {
+	if _, err := b.Session().ServiceRegister(t.Context(), api.ServiceRegisterRequest{Definition: []byte(definition)}); err != nil {
 		t.Fatal(err)
 	}
 	waitServices(t, a, "svc-b", "db passing, web passing")
@@ -115,21 +117,21 @@ func TestServices(t *testing.T) {
 	defer func() { _ = web.Close() }()
 	waitServices(t, a, "svc-b", "db passing, web passing")
 
-	if _, err := b.ServiceMaintenance(t.Context(), api.ServiceMaintenanceRequest{ID: "web", On: true}); err != nil {
+	if _, err := b.Session().ServiceMaintenance(t.Context(), api.ServiceMaintenanceRequest{ID: "web", On: true}); err != nil {
 		t.Fatal(err)
 	}
 	waitServices(t, a, "svc-b", "db passing, web maintenance")
-	agenttest.Stop(t, b)
+	nodetest.Stop(t, b)
 	b = start()
 	waitServices(t, a, "svc-b", "db passing, web maintenance")
-	if _, err := b.ServiceMaintenance(t.Context(), api.ServiceMaintenanceRequest{ID: "web"}); err != nil {
+	if _, err := b.Session().ServiceMaintenance(t.Context(), api.ServiceMaintenanceRequest{ID: "web"}); err != nil {
 		t.Fatal(err)
 	}
 	waitServices(t, a, "svc-b", "db passing, web passing")
 
 	// While the agent restarts, its services keep their state. The first check decides.
 	seen := seenServices(t, a, "svc-b")
-	agenttest.Stop(t, b)
+	nodetest.Stop(t, b)
 	b = start()
 	waitChecked(t, b)
 	for _, got := range seen() {
@@ -137,7 +139,7 @@ func TestServices(t *testing.T) {
 			t.Errorf("during the restart, another agent saw %q", got)
 		}
 	}
-	agenttest.Stop(t, b)
+	nodetest.Stop(t, b)
 	if err := web.Close(); err != nil {
 		t.Fatal(err)
 	}
@@ -153,12 +155,12 @@ func TestServiceTagSurvivesRestart(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	withData := func(cfg *agent.Config) { cfg.DataDir = dir }
-	a := agenttest.Start(t, "tagged", withData)
-	if err := a.UpdateTags(t.Context(), map[string]string{"svc:db": "5432"}, nil); err != nil {
+	a := nodetest.Start(t, "tagged", withData)
+	if err := a.Session().UpdateTags(t.Context(), map[string]string{"svc:db": "5432"}, nil); err != nil {
 		t.Fatal(err)
 	}
-	agenttest.Stop(t, a)
-	if got := services(agenttest.Start(t, "tagged", withData), "tagged"); got != "db passing" {
+	nodetest.Stop(t, a)
+	if got := services(nodetest.Start(t, "tagged", withData), "tagged"); got != "db passing" {
 		t.Errorf("after the restart: %q", got)
 	}
 }

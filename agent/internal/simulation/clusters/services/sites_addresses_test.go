@@ -11,6 +11,8 @@ import (
 	"github.com/gossip/gossip/agent/agenttest/loopback"
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/client"
+	"github.com/gossip/gossip/agent/internal/node"
+	"github.com/gossip/gossip/agent/internal/node/nodetest"
 	"github.com/gossip/gossip/agent/internal/simulation/clustertest"
 	"github.com/gossip/gossip/agent/service"
 )
@@ -20,9 +22,9 @@ const sharedAddress = "192.0.2.5"
 
 func atSharedAddress(cfg *agent.Config) { cfg.Advertise = sharedAddress }
 
-func awaitDoctor(t *testing.T, a *agent.Agent, parts ...string) {
+func awaitDoctor(t *testing.T, a *node.Agent, parts ...string) {
 	t.Helper()
-	awaitText(t, func() string { return fmt.Sprint(a.Doctor(t.Context(), api.DoctorRequest{})) }, parts...)
+	awaitText(t, func() string { return fmt.Sprint(a.Session().Doctor(t.Context(), api.DoctorRequest{})) }, parts...)
 }
 
 // TestWANAddressOfAHost: other sites get it for the node, and for each instance at the node's address.
@@ -58,7 +60,7 @@ func TestLocalAddressOfAnotherSite(t *testing.T) {
 	t.Parallel()
 	us, ap := startSite(t, "a", "us", atSharedAddress), startSite(t, "a", "ap", atSharedAddress)
 	offer(t, us, `{"name": "web", "port": 80}`)
-	resp, err := us.ServiceRegister(t.Context(), api.ServiceRegisterRequest{Definition: []byte(`{"name": "db", "address": "127.0.0.1"}`)})
+	resp, err := us.Session().ServiceRegister(t.Context(), api.ServiceRegisterRequest{Definition: []byte(`{"name": "db", "address": "127.0.0.1"}`)})
 	if err != nil || !strings.Contains(resp.Warning, "loopback") {
 		t.Errorf("registration with a loopback address: %+v, %v", resp, err)
 	}
@@ -100,7 +102,7 @@ func TestNodeChecksOfAnotherSite(t *testing.T) {
 		return clustertest.AskConsul(t, us, "PUT agent/check/register", `{"ID": "disk", "Name": "disk", "TTL": "1h", "Status": "passing"}`)
 	}, "200")
 	awaitHTTP(t, eu, "health/service/web?dc=us", `"CheckID":"disk","Name":"disk","Status":"passing"`)
-	if _, err := us.CheckUpdate(t.Context(), api.CheckUpdateRequest{ID: "disk", Status: service.Critical, Output: "full"}); err != nil {
+	if _, err := us.Session().CheckUpdate(t.Context(), api.CheckUpdateRequest{ID: "disk", Status: service.Critical, Output: "full"}); err != nil {
 		t.Fatal(err)
 	}
 	awaitHTTP(t, eu, "health/node/us-1?dc=us", `"CheckID":"disk","Name":"disk","Status":"critical"`, `"Output":"full"`)
@@ -119,11 +121,11 @@ func TestRebuiltSiteNeedsAnOperator(t *testing.T) {
 	eu := startSite(t, "eu-1", "eu", nil, site)
 	startSite(t, "eu-2", "eu", joining(eu), site)
 	awaitDNS(t, eu, "web.service.us.gossip", "NOERROR 10.1.0.1")
-	c := agenttest.Dial(t, eu)
+	c := nodetest.Dial(t, eu)
 	if err := c.SiteAccept(t.Context(), "us"); err == nil || !strings.Contains(err.Error(), "still follows") {
 		t.Errorf("accept a site that is up: %v", err)
 	}
-	agenttest.Stop(t, old)
+	nodetest.Stop(t, old)
 	offer(t, startSite(t, "new", "us", at), `{"name": "web", "address": "10.1.0.2", "port": 80}`)
 	awaitSites(t, eu, "State:down", "does not know the members of the last copy", "gossip sites accept")
 	awaitDNS(t, eu, "web.service.us.gossip", "SERVFAIL")

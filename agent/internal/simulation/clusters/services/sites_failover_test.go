@@ -17,19 +17,21 @@ import (
 	"github.com/gossip/gossip/agent/agenttest/certificate"
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/access"
+	"github.com/gossip/gossip/agent/internal/node"
+	"github.com/gossip/gossip/agent/internal/node/nodetest"
 )
 
-func awaitCheck(t *testing.T, a *agent.Agent, parts ...string) {
+func awaitCheck(t *testing.T, a *node.Agent, parts ...string) {
 	t.Helper()
-	c := agenttest.Dial(t, a)
+	c := nodetest.Dial(t, a)
 	awaitText(t, func() string { return fmt.Sprint(c.FailoverCheck(t.Context())) }, parts...)
 }
 
 // awaitFaults waits for the faults that the doctor finds on an agent itself.
-func awaitFaults(t *testing.T, a *agent.Agent, parts ...string) {
+func awaitFaults(t *testing.T, a *node.Agent, parts ...string) {
 	t.Helper()
 	awaitText(t, func() string {
-		report, err := a.Doctor(t.Context(), api.DoctorRequest{})
+		report, err := a.Session().Doctor(t.Context(), api.DoctorRequest{})
 		faults := []string{}
 		for _, f := range report.Local {
 			if f.Level == api.LevelFault {
@@ -40,7 +42,7 @@ func awaitFaults(t *testing.T, a *agent.Agent, parts ...string) {
 	}, parts...)
 }
 
-func reloadSites(t *testing.T, gateway *agent.Agent, sites ...agent.Site) {
+func reloadSites(t *testing.T, gateway *node.Agent, sites ...agent.Site) {
 	t.Helper()
 	cfg := agenttest.Config("any")
 	cfg.Datacenter, cfg.Sites = "eu", sites

@@ -17,15 +17,17 @@ import (
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/client"
 	"github.com/gossip/gossip/agent/internal/access"
+	"github.com/gossip/gossip/agent/internal/node"
+	"github.com/gossip/gossip/agent/internal/node/nodetest"
 	"github.com/gossip/gossip/agent/internal/simulation/clustertest"
 	"github.com/gossip/gossip/agent/service"
 	"github.com/gossip/gossip/dnsserver/dnsclient"
 )
 
 // startSite starts an agent of a datacenter with all readers. It is a gateway to the given sites.
-func startSite(t *testing.T, name, datacenter string, change func(*agent.Config), sites ...agent.Site) *agent.Agent {
+func startSite(t *testing.T, name, datacenter string, change func(*agent.Config), sites ...agent.Site) *node.Agent {
 	t.Helper()
-	return agenttest.Start(t, name, func(cfg *agent.Config) {
+	return nodetest.Start(t, name, func(cfg *agent.Config) {
 		withAllReaders(0, cfg)
 		if cfg.Datacenter, cfg.Sites = datacenter, sites; change != nil {
 			change(cfg)
@@ -33,7 +35,7 @@ func startSite(t *testing.T, name, datacenter string, change func(*agent.Config)
 	})
 }
 
-func siteAt(name string, agents ...*agent.Agent) agent.Site {
+func siteAt(name string, agents ...*node.Agent) agent.Site {
 	site := agent.Site{Name: name}
 	for _, a := range agents {
 		site.Addresses = append(site.Addresses, a.RPCAddr())
@@ -41,19 +43,19 @@ func siteAt(name string, agents ...*agent.Agent) agent.Site {
 	return site
 }
 
-func joining(seed *agent.Agent) func(*agent.Config) {
+func joining(seed *node.Agent) func(*agent.Config) {
 	return func(cfg *agent.Config) { cfg.StartJoin = []string{seed.GossipAddr()} }
 }
 
-func offer(t *testing.T, a *agent.Agent, definition string) {
+func offer(t *testing.T, a *node.Agent, definition string) {
 	t.Helper()
-	if _, err := a.ServiceRegister(t.Context(), api.ServiceRegisterRequest{Definition: []byte(definition)}); err != nil {
+	if _, err := a.Session().ServiceRegister(t.Context(), api.ServiceRegisterRequest{Definition: []byte(definition)}); err != nil {
 		t.Fatal(err)
 	}
 }
 
 // dig returns the code, a mark for stale answers, and the sorted data of the records.
-func dig(t *testing.T, a *agent.Agent, name, qtype string) string {
+func dig(t *testing.T, a *node.Agent, name, qtype string) string {
 	t.Helper()
 	answer, err := dnsclient.Lookup(t.Context(), a.DNSAddr(), name, qtype)
 	if err != nil {
@@ -78,28 +80,28 @@ func awaitText(t *testing.T, read func() string, parts ...string) {
 	}, func() string { return got })
 }
 
-func awaitDNS(t *testing.T, a *agent.Agent, name, want string) {
+func awaitDNS(t *testing.T, a *node.Agent, name, want string) {
 	t.Helper()
 	awaitText(t, func() string { return name + " " + dig(t, a, name, "A") }, name+" "+want+"\n")
 }
 
-func awaitHTTP(t *testing.T, a *agent.Agent, path string, parts ...string) {
+func awaitHTTP(t *testing.T, a *node.Agent, path string, parts ...string) {
 	t.Helper()
 	awaitText(t, func() string { return clustertest.AskConsul(t, a, "GET "+path, "") }, parts...)
 }
 
-func awaitSites(t *testing.T, a *agent.Agent, parts ...string) {
+func awaitSites(t *testing.T, a *node.Agent, parts ...string) {
 	t.Helper()
-	c := agenttest.Dial(t, a)
+	c := nodetest.Dial(t, a)
 	awaitText(t, func() string {
 		resp, err := c.Sites(t.Context())
 		return fmt.Sprintf("%+v %v", resp, err)
 	}, parts...)
 }
 
-func setRule(t *testing.T, a *agent.Agent, rule api.FailoverRule) {
+func setRule(t *testing.T, a *node.Agent, rule api.FailoverRule) {
 	t.Helper()
-	c := agenttest.Dial(t, a)
+	c := nodetest.Dial(t, a)
 	awaitText(t, func() string { // until the agent has the entries of its cluster
 		_, err := c.FailoverSet(t.Context(), rule)
 		return fmt.Sprint(err)
@@ -107,7 +109,7 @@ func setRule(t *testing.T, a *agent.Agent, rule api.FailoverRule) {
 }
 
 // exporting returns an agent with TLS and a token for the services web and db, and its site.
-func exporting(t *testing.T, changes ...func(*agent.Config)) (*agent.Agent, agent.Site) {
+func exporting(t *testing.T, changes ...func(*agent.Config)) (*node.Agent, agent.Site) {
 	t.Helper()
 	cert, key, _ := certificate.Files(t)
 	tokens, tokenFile := filepath.Join(t.TempDir(), "tokens"), filepath.Join(t.TempDir(), "token")
@@ -155,7 +157,7 @@ func TestSiteInAllReaders(t *testing.T) {
 		awaitHTTP(t, eu, path+"?dc=us", `403 the service "private-service" is not exported by the site us`)
 	}
 	for name, refused := range map[string]bool{"private-service": true, "WEB": false, "*": false} {
-		if err := agenttest.Dial(t, eu).CheckSite(t.Context(), "us", name); (err != nil) != refused {
+		if err := nodetest.Dial(t, eu).CheckSite(t.Context(), "us", name); (err != nil) != refused {
 			t.Errorf("%s: got %v", name, err)
 		}
 	}
@@ -169,7 +171,7 @@ func TestSiteInAllReaders(t *testing.T) {
 			t.Errorf("%s: %s", request, got)
 		}
 	}
-	c := agenttest.Dial(t, eu)
+	c := nodetest.Dial(t, eu)
 	nodes, confidence, err := c.SiteNodes(t.Context(), "us")
 	if err != nil || confidence.Distrust() != "" || len(nodes) != 1 || len(nodes[0].Registered) != 2 {
 		t.Errorf("nodes of us: %+v, %+v, %v", nodes, confidence, err)
@@ -181,7 +183,7 @@ func TestSiteInAllReaders(t *testing.T) {
 		t.Errorf("local nodes: %+v", local)
 	}
 	for _, prefix := range []string{"", "_"} {
-		list, err := eu.KVList(t.Context(), api.KVListRequest{Key: prefix, Prefix: true})
+		list, err := eu.Session().KVList(t.Context(), api.KVListRequest{Key: prefix, Prefix: true})
 		for _, e := range list.Entries {
 			if strings.Contains(e.Key+string(e.Value), "private") {
 				t.Errorf("%s = %s has crossed the link", e.Key, e.Value)
@@ -192,7 +194,7 @@ func TestSiteInAllReaders(t *testing.T) {
 		}
 	}
 
-	if _, err := us.CheckUpdate(t.Context(), api.CheckUpdateRequest{ID: "c", Status: service.Critical, Output: "broken"}); err != nil {
+	if _, err := us.Session().CheckUpdate(t.Context(), api.CheckUpdateRequest{ID: "c", Status: service.Critical, Output: "broken"}); err != nil {
 		t.Fatal(err)
 	}
 	awaitDNS(t, eu, "web.service.us.gossip", "NOERROR")
@@ -216,7 +218,7 @@ func TestFailoverInAllReaders(t *testing.T) {
 	short := siteAt("ap", ap)
 	short.StaleLimit = time.Second
 	eu := startSite(t, "a", "eu", nil, siteAt("us", us), short)
-	for i, a := range []*agent.Agent{eu, us, ap} {
+	for i, a := range []*node.Agent{eu, us, ap} {
 		offer(t, a, fmt.Sprintf(`{"name": "web", "address": "10.%d.0.1", "port": 80, "check": {"id": "c", "ttl": "1h", "status": "passing"}}`, i))
 	}
 	setRule(t, eu, api.FailoverRule{Service: "*", Sites: []string{"eu", "us", "ap"}})
@@ -231,7 +233,7 @@ func TestFailoverInAllReaders(t *testing.T) {
 	}
 	check := func(status service.Status) {
 		t.Helper()
-		if _, err := eu.CheckUpdate(t.Context(), api.CheckUpdateRequest{ID: "c", Status: status}); err != nil {
+		if _, err := eu.Session().CheckUpdate(t.Context(), api.CheckUpdateRequest{ID: "c", Status: status}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -241,7 +243,7 @@ func TestFailoverInAllReaders(t *testing.T) {
 	awaitDNS(t, eu, "web.service.gossip", "NOERROR")
 	awaitText(t, func() string { return dig(t, eu, "_web._tcp.query.gossip", "SRV") }, "80 0a010001.addr.us.gossip.")
 
-	agenttest.Stop(t, us)
+	nodetest.Stop(t, us)
 	await("10.2.0.1", "ap", "[a@ap] []")
 	awaitDNS(t, eu, "web.service.us.gossip", "NOERROR 10.1.0.1 stale")
 	awaitDNS(t, eu, "other.service.us.gossip", "SERVFAIL")
@@ -258,7 +260,7 @@ func TestFailoverInAllReaders(t *testing.T) {
 	await("10.0.0.1", "eu", "[a] [a@ap]")
 
 	check(service.Critical)
-	agenttest.Stop(t, ap)
+	nodetest.Stop(t, ap)
 	awaitDNS(t, eu, "web.service.ap.gossip", "SERVFAIL")
 	awaitDNS(t, eu, "web.query.gossip", "SERVFAIL")
 	awaitHTTP(t, eu, "query/web/execute", "500 only sites that are unreachable")
@@ -290,7 +292,7 @@ func TestMistakesOfLinks(t *testing.T) {
 		awaitDNS(t, eu, "web.query.gossip", "SERVFAIL")
 		awaitDNS(t, eu, "local.query.gossip", "NXDOMAIN")
 		awaitHTTP(t, eu, "query/web/execute", "500 only sites")
-		report, err := eu.Doctor(t.Context(), api.DoctorRequest{})
+		report, err := eu.Session().Doctor(t.Context(), api.DoctorRequest{})
 		if text, _ := json.Marshal(report.Verdict); err != nil || report.Healthy || !strings.Contains(strings.Join(report.Verdict, "\n"), want) {
 			t.Errorf("doctor: %s, %v; want %s", text, err, want)
 		}
@@ -308,10 +310,10 @@ func TestTwoSitesWithOneName(t *testing.T) {
 	b := startSite(t, "eu-2", "eu", joining(a), siteAt("us", second))
 	awaitSites(t, a, "State:up", "two sites have the name us")
 	wrong := startSite(t, "eu-3", "dc1", joining(a))
-	if report, err := wrong.Doctor(t.Context(), api.DoctorRequest{Node: "eu-1"}); !strings.Contains(fmt.Sprint(report), `the datacenter "eu", and this agent "dc1"`) {
+	if report, err := wrong.Session().Doctor(t.Context(), api.DoctorRequest{Node: "eu-1"}); !strings.Contains(fmt.Sprint(report), `the datacenter "eu", and this agent "dc1"`) {
 		t.Errorf("a member with another datacenter: %+v, %v", report, err)
 	}
-	agenttest.Stop(t, first)
+	nodetest.Stop(t, first)
 	awaitDNS(t, b, "web.service.us.gossip", "NOERROR 10.1.0.1 stale")
 }
 
@@ -324,7 +326,7 @@ func TestSitesAreReloaded(t *testing.T) {
 	b := startSite(t, "eu-2", "eu", joining(a), siteAt("us", us))
 	reloadSites(t, a, siteAt("us", us))
 	awaitSites(t, a, "State:up", "Node:eu-1 Connected:true", "Node:eu-2 Connected:true")
-	c := agenttest.Dial(t, a)
+	c := nodetest.Dial(t, a)
 	if err := c.SiteForget(t.Context(), "us"); err == nil || !strings.Contains(err.Error(), "still follows") {
 		t.Errorf("forget a site with gateways: %v", err)
 	}
@@ -334,7 +336,7 @@ func TestSitesAreReloaded(t *testing.T) {
 	reloadSites(t, a)
 	awaitDNS(t, b, "web.service.us.gossip", "SERVFAIL")
 	awaitText(t, func() string {
-		list, err := b.KVList(t.Context(), api.KVListRequest{Key: "_site/", Prefix: true})
+		list, err := b.Session().KVList(t.Context(), api.KVListRequest{Key: "_site/", Prefix: true})
 		return fmt.Sprint(list.Entries, err)
 	}, "[] <nil>")
 
@@ -343,7 +345,7 @@ func TestSitesAreReloaded(t *testing.T) {
 	if err := b.Leave(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	agenttest.Stop(t, b)
+	nodetest.Stop(t, b)
 	awaitText(t, func() string { return fmt.Sprint(c.SiteForget(t.Context(), "us")) }, "<nil>")
 	awaitDNS(t, a, "web.service.us.gossip", "SERVFAIL")
 }
@@ -358,7 +360,7 @@ func TestSiteAboveItsLimit(t *testing.T) {
 	eu := startSite(t, "eu-1", "eu", nil, site)
 	offer(t, eu, `{"name": "web", "address": "10.2.0.1", "port": 80}`)
 	awaitDNS(t, eu, "web.service.us.gossip", "NOERROR 10.1.0.1")
-	c := agenttest.Dial(t, us)
+	c := nodetest.Dial(t, us)
 	for i := range 150 {
 		definition := fmt.Sprintf(`{"name": "large", "address": "10.1.1.1", "tags": [%s"t"]}`, strings.Repeat(`"`+strings.Repeat("t", 60)+`",`, 120))
 		if _, err := c.ExternalRegister(t.Context(), api.ExternalRegisterRequest{Node: fmt.Sprint("x", i), Definition: []byte(definition)}); err != nil {

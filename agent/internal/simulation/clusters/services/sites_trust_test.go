@@ -33,7 +33,7 @@ func TestOuterClusterCannotChangeTheInner(t *testing.T) {
 	clustertest.WriteEntry(t, outer, "motd", "outer")
 	offer(t, outer, `{"name": "web", "address": "10.6.6.6", "port": 80}`)
 	offer(t, outer, `{"name": "db", "address": "10.6.6.6", "port": 5432}`)
-	if err := outer.UserEvent("from-outer", nil, false); err != nil {
+	if err := outer.Session().UserEvent("from-outer", nil, false); err != nil {
 		t.Fatal(err)
 	}
 	if joined, err := outer.Join(ctx, []string{inner.GossipAddr()}, true); err == nil || joined != 0 {
@@ -81,7 +81,7 @@ func TestSiteReportsFailoversOnlyWithinItsScope(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	list, err := inner.KVList(t.Context(), api.KVListRequest{Key: "_balancer/", Prefix: true})
+	list, err := inner.Session().KVList(t.Context(), api.KVListRequest{Key: "_balancer/", Prefix: true})
 	if err != nil || len(list.Entries) != 1 {
 		t.Fatalf("got %+v, %v", list, err)
 	}

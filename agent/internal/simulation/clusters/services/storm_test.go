@@ -37,7 +37,7 @@ func storm(t *testing.T, n int, brokenLink bool) {
 		}
 		report := func(i, check int, status service.Status) {
 			request := api.CheckUpdateRequest{ID: fmt.Sprint("service:s", check), Status: status}
-			if _, err := b.Nth(i).CheckUpdate(t.Context(), request); err != nil {
+			if _, err := b.Nth(i).Session().CheckUpdate(t.Context(), request); err != nil {
 				t.Fatal(err)
 			}
 			if own, _ := b.Nth(i).View().Load().Member(inmemory.Name(i)); own.Registered[check].Status != status {
@@ -136,7 +136,7 @@ func TestOverloadOnlyDelays(t *testing.T) {
 			for i := range n * checks {
 				status := []service.Status{service.Critical, service.Passing}[k%2]
 				request := api.CheckUpdateRequest{ID: fmt.Sprint("service:s", i/n), Status: status, Output: fmt.Sprint(k)}
-				if _, err := b.Nth(i%n).CheckUpdate(t.Context(), request); err != nil {
+				if _, err := b.Nth(i%n).Session().CheckUpdate(t.Context(), request); err != nil {
 					t.Fatal(err)
 				}
 				time.Sleep(turn / (n * checks))

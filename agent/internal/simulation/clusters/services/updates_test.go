@@ -8,15 +8,15 @@ import (
 	"testing"
 	"time"
 
-	"github.com/gossip/gossip/agent"
-	"github.com/gossip/gossip/agent/agenttest"
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/client"
+	"github.com/gossip/gossip/agent/internal/node"
+	"github.com/gossip/gossip/agent/internal/node/nodetest"
 	"github.com/gossip/gossip/agent/service"
 )
 
 // offerWeb registers instances of web at 10.SITE.0.N. Each has a check with its ID.
-func offerWeb(t *testing.T, a *agent.Agent, site, n int) {
+func offerWeb(t *testing.T, a *node.Agent, site, n int) {
 	t.Helper()
 	for i := 1; i <= n; i++ {
 		offer(t, a, fmt.Sprintf(`{"id": "w%d", "name": "web", "address": "10.%d.0.%[1]d", "port": 80,
@@ -24,17 +24,17 @@ func offerWeb(t *testing.T, a *agent.Agent, site, n int) {
 	}
 }
 
-func setCheck(t *testing.T, a *agent.Agent, id string, status service.Status) {
+func setCheck(t *testing.T, a *node.Agent, id string, status service.Status) {
 	t.Helper()
-	if _, err := a.CheckUpdate(t.Context(), api.CheckUpdateRequest{ID: id, Status: status}); err != nil {
+	if _, err := a.Session().CheckUpdate(t.Context(), api.CheckUpdateRequest{ID: id, Status: status}); err != nil {
 		t.Fatal(err)
 	}
 }
 
 // updateFirst updates the instance w1, which is critical while during runs. It returns the warnings.
-func updateFirst(t *testing.T, a *agent.Agent, during func()) (warnings []string) {
+func updateFirst(t *testing.T, a *node.Agent, during func()) (warnings []string) {
 	t.Helper()
-	err := agenttest.Dial(t, a).ServiceUpdate(t.Context(), api.ServiceUpdateRequest{Service: "w1"}, func(context.Context) error {
+	err := nodetest.Dial(t, a).ServiceUpdate(t.Context(), api.ServiceUpdateRequest{Service: "w1"}, func(context.Context) error {
 		setCheck(t, a, "w1", service.Critical)
 		during()
 		return nil
@@ -53,12 +53,12 @@ func updateFirst(t *testing.T, a *agent.Agent, during func()) (warnings []string
 }
 
 // reportUntilServing passes the check of w1 until its drain has ended.
-func reportUntilServing(ctx context.Context, a *agent.Agent) {
+func reportUntilServing(ctx context.Context, a *node.Agent) {
 	for tick := time.Tick(10 * time.Millisecond); ctx.Err() == nil; <-tick {
 		if m, ok := a.View().Load().Member("a"); !ok || !m.Registered[0].Drain {
 			return
 		}
-		_, _ = a.CheckUpdate(ctx, api.CheckUpdateRequest{ID: "w1", Status: service.Passing})
+		_, _ = a.Session().CheckUpdate(ctx, api.CheckUpdateRequest{ID: "w1", Status: service.Passing})
 	}
 }
 
@@ -70,7 +70,7 @@ func TestUpdateCausesNoFailover(t *testing.T) {
 	offerWeb(t, eu, 0, 2)
 	offerWeb(t, us, 1, 2)
 	const inEU, inUS = "NOERROR 10.0.0.1 10.0.0.2", "NOERROR 10.1.0.1 10.1.0.2"
-	for _, a := range []*agent.Agent{eu, ap} {
+	for _, a := range []*node.Agent{eu, ap} {
 		awaitDNS(t, a, "web.service.us.gossip", inUS)
 		setRule(t, a, api.FailoverRule{Service: "web", Sites: []string{"eu", "us"}, MinHealthy: 2, ReturnAfter: api.Duration(time.Hour)})
 	}
@@ -126,12 +126,12 @@ func outliveAndForget(t *testing.T, forget func(*client.Client) error) {
 	web := startSite(t, "a", "eu", nil)
 	lb := startSite(t, "lb", "eu", joining(web))
 	offerWeb(t, web, 0, 1)
-	process := agenttest.Dial(t, lb)
+	process := nodetest.Dial(t, lb)
 	go func() {
 		_ = process.ServeBalancer(t.Context(), api.BalancerRequest{Name: "edge", Services: []string{"web"}},
 			func(api.BalancerQuestion) (bool, string) { return true, "" })
 	}()
-	c := agenttest.Dial(t, web)
+	c := nodetest.Dial(t, web)
 	drain := func() string {
 		var lines []string
 		req := api.ServiceUpdateRequest{Action: api.UpdateDrain, Force: true}
@@ -154,7 +154,7 @@ func outliveAndForget(t *testing.T, forget func(*client.Client) error) {
 func TestLoadBalancerThatIgnoresARule(t *testing.T) {
 	t.Parallel()
 	web := startSite(t, "a", "eu", nil)
-	process := agenttest.Dial(t, startSite(t, "lb", "eu", joining(web)))
+	process := nodetest.Dial(t, startSite(t, "lb", "eu", joining(web)))
 	go func() {
 		req := api.BalancerRequest{Name: "edge", Services: []string{"web", "db"}, Reports: true, WithoutFailover: []string{"web", "db"}}
 		_ = process.ServeBalancer(t.Context(), req, func(api.BalancerQuestion) (bool, string) { return true, "" })
@@ -172,14 +172,14 @@ func TestDrainOfAHostWithAServiceFromATag(t *testing.T) {
 	t.Parallel()
 	a := startSite(t, "a", "eu", nil)
 	offerWeb(t, a, 0, 1)
-	process := agenttest.Dial(t, a)
+	process := nodetest.Dial(t, a)
 	go func() {
 		_ = process.ServeBalancer(t.Context(), api.BalancerRequest{Name: "edge", Services: []string{"web", "api"}},
 			func(api.BalancerQuestion) (bool, string) { return true, "" })
 	}()
 	awaitHTTP(t, a, "gossip/balancers?service=api", `"edge"`)
 
-	c := agenttest.Dial(t, a)
+	c := nodetest.Dial(t, a)
 	for _, tt := range []struct {
 		tag, value, id  string
 		forced, refused bool
