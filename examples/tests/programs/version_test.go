@@ -120,4 +120,10 @@ func TestVersionsAndTags(t *testing.T) {
 	versions("before the next release", "v1.11.0-dev", "v1.11.0-dev")
 	tags("HEAD~3", all)
 	tags("HEAD", "")
+
+	// Up to 0.10.0, the file with the number is in another folder.
+	r.run(`git mv agent/x/buildinfo agent && git commit -m moved
+		echo "1.8.0 $(git rev-parse HEAD)" >>.ci/releases
+		mkdir -p agent/x && git mv agent/buildinfo agent/x && git commit -am back && make tags`)
+	tags("HEAD~", "agent/v1.8.0 lbsync/v1.8.0 v1.8.0")
 }
