@@ -198,7 +198,7 @@ func (s *Store) Start(start Start) {
 	handlers.OnTrial = s.hasCandidate
 
 	if s.file != nil {
-		handlers.Marks = s.file
+		handlers.Checkpoints = s.file
 		s.save()
 		saving := life.New(context.Background()) // outlives the handlers, which save their progress
 		saving.Go(func() { s.file.Run(saving) })

@@ -80,9 +80,11 @@ func loadEntry(store *kv.Store, key, value []byte, sums getter, current bool) bo
 // checkStructure finds damage that leaves the pages valid.
 func checkStructure(tx *bbolt.Tx, current bool) error {
 	written := tx.ID() > 1 // a new file has no buckets
-	onlyMarks := func() bool { return tx.Bucket(handledBucket) != nil && tx.Bucket(entriesBucket) == nil }
+	onlyCheckpoints := func() bool {
+		return tx.Bucket(handledBucket) != nil && tx.Bucket(entriesBucket) == nil
+	}
 	switch {
-	case written && tx.Bucket(metaBucket) == nil && !onlyMarks():
+	case written && tx.Bucket(metaBucket) == nil && !onlyCheckpoints():
 		return &damageError{"its list of buckets is incomplete"}
 	case current && count(tx.Bucket(entriesBucket)) != count(tx.Bucket(sumsBucket)):
 		return &damageError{"entries are missing"}

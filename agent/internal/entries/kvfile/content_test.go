@@ -179,7 +179,7 @@ func TestDamageWithValidPagesIsFound(t *testing.T) {
 		"neither metadata nor entries": {edited(t, func(tx *bbolt.Tx) error {
 			return errors.Join(tx.DeleteBucket(metaBucket), tx.DeleteBucket(entriesBucket))
 		}), 0},
-		"no metadata, but marks": {edited(t, func(tx *bbolt.Tx) error {
+		"no metadata, but checkpoints": {edited(t, func(tx *bbolt.Tx) error {
 			_, err := tx.CreateBucket(handledBucket)
 			return errors.Join(err, tx.DeleteBucket(metaBucket))
 		}), 3},
@@ -200,17 +200,17 @@ func TestDamageWithValidPagesIsFound(t *testing.T) {
 	}
 }
 
-// A mark that is saved first must not make the missing checksums count as damage.
+// A checkpoint that is saved first must not make the missing checksums count as damage.
 func TestChecksumsAreAddedAfterARollback(t *testing.T) {
 	t.Parallel()
 	o := manual(t, edited(t, func(tx *bbolt.Tx) error { return tx.DeleteBucket(sumsBucket) }), new(""))
-	if err := o.SetHandled("h", "k", kv.Stamp{Version: 1}); err != nil {
+	if err := o.SetCheckpoint("h", "k", kv.Stamp{Version: 1}); err != nil {
 		t.Fatal(err)
 	}
 	o.wantSaved(t, 3, "")
 
 	o.Save()
-	if err := o.SetHandled("h", "k", kv.Stamp{Version: 2}); err != nil {
+	if err := o.SetCheckpoint("h", "k", kv.Stamp{Version: 2}); err != nil {
 		t.Fatal(err)
 	}
 	if next := o.afterKill(t); !next.hasAllChecksums.Load() || next.store.Stats().Entries != 3 {

@@ -9,7 +9,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/entries/kv"
 )
 
-// The steps create the file, save a mark, replace the file, and write to the new one.
+// The steps create the file, save a checkpoint, replace the file, and write to the new one.
 func TestCrash(t *testing.T) {
 	t.Parallel()
 	const first, replaced, last = 1, 20, 21 // entries
@@ -18,7 +18,7 @@ func TestCrash(t *testing.T) {
 		o.put(t, first)
 		o.flush(t)
 		confirm()
-		if err := o.SetHandled("h", "k", kv.Stamp{Version: 1}); err != nil {
+		if err := o.SetCheckpoint("h", "k", kv.Stamp{Version: 1}); err != nil {
 			t.Fatal(err)
 		}
 		confirm()
@@ -37,8 +37,8 @@ func TestCrash(t *testing.T) {
 		if n < []int{0, first, first, replaced, last}[im.Confirmed] || n > first && n < replaced {
 			t.Errorf("the file has %d entries", n)
 		}
-		if marks, err := o.Handled("h"); err != nil || im.Confirmed > 1 && len(marks) != 1 {
-			t.Errorf("marks: got %v, %v", marks, err)
+		if checkpoints, err := o.LoadCheckpoints("h"); err != nil || im.Confirmed > 1 && len(checkpoints) != 1 {
+			t.Errorf("checkpoints: got %v, %v", checkpoints, err)
 		}
 		o.put(t, 1)
 		o.flush(t)

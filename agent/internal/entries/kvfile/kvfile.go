@@ -60,18 +60,15 @@ type File struct {
 	hasAllChecksums atomic.Bool // all entries in the file have checksums
 
 	writing      sync.Mutex
-	meta         meta      // as saved
-	pauseEnd     time.Time // see stormPause
-	counted      int       // entries of agents that were saved since countStart
-	countStart   time.Time
-	lateSince    time.Time // when the wait for a late save began; zero without one
-	held         bool      // between Hold and Release, nothing is saved
-	needsRewrite bool      // after Release, the next save replaces the file in one step
+	meta         meta // as saved
+	storms       stormDetector
+	held         bool // between Hold and Release, nothing is saved
+	needsRewrite bool // after Release, the next save replaces the file in one step
 
-	marking      sync.Mutex // after writing, before mu
-	unsavedMarks markChanges
+	checkpointing      sync.Mutex // after writing, before mu
+	unsavedCheckpoints checkpointChanges
 
-	replacing sync.RWMutex // after marking; keeps users away from a file that is being replaced
+	replacing sync.RWMutex // after checkpointing; keeps users away while the file is replaced
 
 	mu      sync.Mutex
 	db      *bbolt.DB     // nil until there is an entry, and after damage
@@ -92,11 +89,11 @@ type File struct {
 // format, or if it cannot be read at all.
 func Open(cfg Config) (*File, error) {
 	f := &File{
-		cfg:          cfg,
-		watcher:      cfg.Store.Watch(""),
-		unsavedMarks: markChanges{},
-		written:      make(chan struct{}),
-		hurry:        make(chan struct{}, 1),
+		cfg:                cfg,
+		watcher:            cfg.Store.Watch(""),
+		unsavedCheckpoints: checkpointChanges{},
+		written:            make(chan struct{}),
+		hurry:              make(chan struct{}, 1),
 	}
 	f.hasAllChecksums.Store(true)
 	_ = os.Remove(f.nextPath()) // of a rewrite that was interrupted
@@ -322,19 +319,19 @@ func (f *File) Run(ctx context.Context) {
 func (f *File) KeepOrigin() { f.keepOrigin.Store(true) }
 
 // Save writes what has changed without a change of an entry: forgotten tombstones, the presence, the
-// origin and unsaved marks. Err reports a failure.
+// origin and unsaved checkpoints. Err reports a failure.
 func (f *File) Save() { _, _ = f.write(regularSave) }
 
-// Values for the parameter final of write and attempt.
+// Values for the parameter final of write and writeEntries.
 const (
 	regularSave = false
 	finalSave   = true // the last one before the file is closed
 )
 
-// attempt tries once to save all changes. position is the value of Store.Changes that the save covers.
-// final marks the last save before the file is closed, which writes the metadata even if it has
-// hardly changed. During a Hold, attempt saves nothing. The caller holds writing.
-func (f *File) attempt(final bool) (position uint64, err error) {
+// writeEntries tries once to save all changes. position is the value of Store.Changes that the save
+// covers. final is true for the last save before the file is closed, which writes the metadata even
+// if it has hardly changed. During a Hold, it saves nothing. The caller holds writing.
+func (f *File) writeEntries(final bool) (position uint64, err error) {
 	if f.held {
 		return f.cfg.Store.Changes(), nil
 	}
@@ -360,7 +357,7 @@ func (f *File) attempt(final bool) (position uint64, err error) {
 	}
 
 	u := store.TakeUnsaved()
-	f.pace(time.Now(), &u)
+	f.storms.observe(time.Now(), u.Urgency, len(u.Keys))
 
 	// After a reset of the store or the end of a Hold, all changes must reach the file in one step.
 	replaceFile := u.Reset || f.needsRewrite
@@ -407,16 +404,17 @@ func (f *File) checkName() error {
 	return err
 }
 
-// write saves all changes. It also retries unsaved marks, which record the entries that handlers have
-// handled. It reports the result to Flush, and logs when saves begin or cease to fail. final is true
-// for the last save. position is the value of Store.Changes that the save covers.
+// write saves all changes. It also retries unsaved checkpoints, which record the entries that
+// handlers have handled. It reports the result to Flush, and logs when saves begin or cease to
+// fail. final is true for the last save. position is the value of Store.Changes that the save
+// covers.
 func (f *File) write(final bool) (position uint64, err error) {
 	f.writing.Lock()
 	defer f.writing.Unlock()
 
-	position, err = f.attemptWithMarks(final)
+	position, err = f.writeOnce(final)
 	for errors.Is(err, errSetAside) { // the file was damaged, so write a new one at once
-		position, err = f.attemptWithMarks(final)
+		position, err = f.writeOnce(final)
 	}
 
 	f.mu.Lock()
@@ -436,15 +434,15 @@ func (f *File) write(final bool) (position uint64, err error) {
 	return position, err
 }
 
-// attemptWithMarks tries once to save all changes, and then the unsaved marks. A failure of the marks
-// counts only if the file was set aside as damaged; the handlers have logged the other failures. The
-// caller holds writing.
-func (f *File) attemptWithMarks(final bool) (position uint64, err error) {
-	position, err = f.attempt(final)
+// writeOnce tries once to save all changes, and then the unsaved checkpoints. A failure of the
+// checkpoints counts only if the file was set aside as damaged; the handlers have logged the other
+// failures. The caller holds writing.
+func (f *File) writeOnce(final bool) (position uint64, err error) {
+	position, err = f.writeEntries(final)
 	if err != nil {
 		return position, err
 	}
-	if err := f.retryMarks(); errors.Is(err, errSetAside) {
+	if err := f.retryCheckpoints(); errors.Is(err, errSetAside) {
 		return position, err
 	}
 	return position, nil

@@ -115,14 +115,14 @@ func TestReopen(t *testing.T) {
 		t.Fatal(err)
 	}
 	a.flush(t)
-	if err := a.SetHandled("app/=./apply", "key/0001", kv.Stamp{Version: 17, Sum: 3}); err != nil {
+	if err := a.SetCheckpoint("app/=./apply", "key/0001", kv.Stamp{Version: 17, Sum: 3}); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := Open(Config{Path: path, Store: kv.New(kv.Config{}), Log: hclog.NewNullLogger()}); err == nil || !strings.Contains(err.Error(), "another agent") {
 		t.Errorf("opened twice: got error %v", err)
 	}
 	a.stop()
-	if err := a.SetHandled("app/=./apply", "key/0002", kv.Stamp{Version: 18}); !errors.Is(err, errClosed) {
+	if err := a.SetCheckpoint("app/=./apply", "key/0002", kv.Stamp{Version: 18}); !errors.Is(err, errClosed) {
 		t.Errorf("a handler that ends after the agent: got %v, want %v", err, errClosed)
 	}
 
@@ -130,7 +130,7 @@ func TestReopen(t *testing.T) {
 	if got, want := b.store.Stats(), a.store.Stats(); got != want {
 		t.Errorf("after reopening: got %+v, want %+v", got, want)
 	}
-	if got, err := b.Handled("app/=./apply"); err != nil || len(got) != 1 || got["key/0001"] != (kv.Stamp{Version: 17, Sum: 3}) {
+	if got, err := b.LoadCheckpoints("app/=./apply"); err != nil || len(got) != 1 || got["key/0001"] != (kv.Stamp{Version: 17, Sum: 3}) {
 		t.Errorf("handled: got %v, %v", got, err)
 	}
 	b.store.SetPresence(kv.Presence{Forgot: b.store.Stats().Newest})
@@ -189,26 +189,26 @@ func TestStopWithUnsavedEntries(t *testing.T) {
 	o.stop() // must not retry forever
 }
 
-func TestMarksAreSavedWhenTheDiskHasRoom(t *testing.T) {
+func TestCheckpointsAreSavedWhenTheDiskHasRoom(t *testing.T) {
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "missing")
 	path := filepath.Join(dir, "kv.db")
 	a := open(t, path)
 	for _, key := range []string{"kept", "removed", "replaced"} {
-		if a.SetHandled("h", key, kv.Stamp{Version: 1}) == nil {
-			t.Fatal("a mark was saved without a folder")
+		if a.SetCheckpoint("h", key, kv.Stamp{Version: 1}) == nil {
+			t.Fatal("a checkpoint was saved without a folder")
 		}
 	}
-	_ = a.Unmark("h", "removed")
-	if err := errors.Join(os.Mkdir(dir, 0o700), a.SetHandled("h", "replaced", kv.Stamp{Version: 2})); err != nil {
+	_ = a.DeleteCheckpoints("h", "removed")
+	if err := errors.Join(os.Mkdir(dir, 0o700), a.SetCheckpoint("h", "replaced", kv.Stamp{Version: 2})); err != nil {
 		t.Fatal(err)
 	}
 	want := map[string]kv.Stamp{"kept": {Version: 1}, "replaced": {Version: 2}}
-	if got, err := a.Handled("h"); err != nil || !maps.Equal(got, want) {
+	if got, err := a.LoadCheckpoints("h"); err != nil || !maps.Equal(got, want) {
 		t.Errorf("got %v, %v", got, err)
 	}
 	a.stop()
-	if got, err := open(t, path).Handled("h"); err != nil || !maps.Equal(got, want) {
+	if got, err := open(t, path).LoadCheckpoints("h"); err != nil || !maps.Equal(got, want) {
 		t.Errorf("after reopening: got %v, %v", got, err)
 	}
 }
@@ -241,16 +241,17 @@ func TestRemovedFileIsReported(t *testing.T) {
 	}
 }
 
-// With a mark that is newer than its entry, a restart would run the handler with the old value.
-func TestMarkIsNotSavedBeforeItsEntry(t *testing.T) {
+// With a checkpoint that is newer than its entry, a restart would run the handler with the old
+// value.
+func TestCheckpointIsNotSavedBeforeItsEntry(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "kv.db")
 	a := open(t, path)
 	a.put(t, 1)
 	a.flush(t)
 	old := map[string]kv.Stamp{"changed": {Version: 1}, "deleted": {Version: 1}}
-	for key, mark := range old {
-		if err := a.SetHandled("h", key, mark); err != nil {
+	for key, checkpoint := range old {
+		if err := a.SetCheckpoint("h", key, checkpoint); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -258,11 +259,11 @@ func TestMarkIsNotSavedBeforeItsEntry(t *testing.T) {
 		t.Skip("this system renames no open file")
 	}
 	a.put(t, 2)
-	if a.Flush(t.Context()) == nil || a.SetHandled("h", "changed", kv.Stamp{Version: 2}) == nil || a.Unmark("h", "deleted") == nil {
-		t.Error("an entry or a mark counts as saved")
+	if a.Flush(t.Context()) == nil || a.SetCheckpoint("h", "changed", kv.Stamp{Version: 2}) == nil || a.DeleteCheckpoints("h", "deleted") == nil {
+		t.Error("an entry or a checkpoint counts as saved")
 	}
 	a.stop()
-	if got, err := open(t, path+".moved").Handled("h"); err != nil || !maps.Equal(got, old) {
+	if got, err := open(t, path+".moved").LoadCheckpoints("h"); err != nil || !maps.Equal(got, old) {
 		t.Errorf("got %v, %v", got, err)
 	}
 }
@@ -285,10 +286,10 @@ func TestDamageWhileRunningSavesAllEntriesAgain(t *testing.T) {
 	o.Save()
 	o.wantSaved(t, 3, "")
 
-	// After the second time, the file must not pass for one without marks.
+	// After the second time, the file must not pass for one without checkpoints.
 	_ = findDamage()
-	if marks, err := o.Handled("h"); err == nil {
-		t.Errorf("got the marks %v, want an error", marks)
+	if checkpoints, err := o.LoadCheckpoints("h"); err == nil {
+		t.Errorf("got the checkpoints %v, want an error", checkpoints)
 	}
 }
 

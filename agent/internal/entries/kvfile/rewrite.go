@@ -47,8 +47,8 @@ func (f *File) nextPath() string { return f.cfg.Path + ".new" }
 // rewrite saves changes all or none: it writes them into a copy of the file, and replaces the file
 // by that. One transaction of this size would be slow. The caller holds writing.
 func (f *File) rewrite(u kv.Unsaved, m meta) (err error) {
-	f.marking.Lock()
-	defer f.marking.Unlock()
+	f.checkpointing.Lock()
+	defer f.checkpointing.Unlock()
 	defer func() {
 		if err != nil {
 			_ = os.Remove(f.nextPath())

@@ -134,7 +134,7 @@ func TestReplacementKeepsWhatHasNotChanged(t *testing.T) {
 	o := manual(t, filepath.Join(t.TempDir(), "kv.db"), new(""))
 	o.write(t, kv.Write{Key: "unchanged"})
 	o.Save()
-	if err := o.SetHandled("h", "unchanged", kv.Stamp{Version: 1}); err != nil {
+	if err := o.SetCheckpoint("h", "unchanged", kv.Stamp{Version: 1}); err != nil {
 		t.Fatal(err)
 	}
 
@@ -144,8 +144,8 @@ func TestReplacementKeepsWhatHasNotChanged(t *testing.T) {
 	o.Save()
 
 	next := o.afterKill(t)
-	if marks, err := next.Handled("h"); err != nil || len(marks) != 1 || next.store.Digest() != o.store.Digest() {
-		t.Errorf("got %+v and the marks %v, %v", next.store.Stats(), marks, err)
+	if checkpoints, err := next.LoadCheckpoints("h"); err != nil || len(checkpoints) != 1 || next.store.Digest() != o.store.Digest() {
+		t.Errorf("got %+v and the checkpoints %v, %v", next.store.Stats(), checkpoints, err)
 	}
 }
 

@@ -8,15 +8,15 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// unusedDays is on how many days a handler must be missing before its marks are removed. Days are
-// counted one by one, so neither a jump of the clock nor a long stop of the agent uses them up.
+// unusedDays is on how many days a handler must be missing before its checkpoints are removed. Days
+// are counted one by one, so neither a jump of the clock nor a long stop of the agent uses them up.
 const unusedDays = 30
 
-// Retain notes which handlers are configured, and removes the marks of those that have been missing
-// for long. Call it after each change of the handlers, and several times a day.
+// Retain notes which handlers are configured, and removes the checkpoints of those that have been
+// missing for long. Call it after each change of the handlers, and several times a day.
 func (f *File) Retain(now time.Time, handlers []string) error {
-	f.marking.Lock()
-	defer f.marking.Unlock()
+	f.checkpointing.Lock()
+	defer f.checkpointing.Unlock()
 	return f.withDB(func(db *bbolt.DB) error {
 		var changes map[string][]byte
 		err := db.View(func(tx *bbolt.Tx) (err error) {
@@ -30,10 +30,10 @@ func (f *File) Retain(now time.Time, handlers []string) error {
 	}, skipIfNoFile)
 }
 
-// countUnused counts for how many days each handler that has marks in the file has been missing from
-// handlers, the configured ones. It returns the records of unusedBucket that change, by handler, and
-// nil for those to remove. A record has the number of days (1 byte), and the time at which the last
-// day was counted (8 bytes).
+// countUnused counts for how many days each handler that has checkpoints in the file has been
+// missing from handlers, the configured ones. It returns the records of unusedBucket that change,
+// by handler, and nil for those to remove. A record has the number of days (1 byte), and the time
+// at which the last day was counted (8 bytes).
 func countUnused(tx *bbolt.Tx, now time.Time, handlers []string) (map[string][]byte, error) {
 	changes := map[string][]byte{}
 	handled := tx.Bucket(handledBucket)
@@ -58,7 +58,7 @@ func countUnused(tx *bbolt.Tx, now time.Time, handlers []string) (map[string][]b
 	})
 }
 
-// saveUnused applies the result of countUnused, and removes the marks of a handler after
+// saveUnused applies the result of countUnused, and removes the checkpoints of a handler after
 // unusedDays.
 func saveUnused(tx *bbolt.Tx, changes map[string][]byte) error {
 	unused, err := tx.CreateBucketIfNotExists(unusedBucket)

@@ -8,21 +8,21 @@ import (
 	"github.com/gossip/gossip/agent/internal/entries/kv"
 )
 
-func TestMarksOfRemovedHandlersExpire(t *testing.T) {
+func TestCheckpointsOfRemovedHandlersExpire(t *testing.T) {
 	t.Parallel()
 	path, now := filepath.Join(t.TempDir(), "kv.db"), time.Now()
 	o := open(t, path)
 	for _, handler := range []string{"kept", "removed"} {
-		if err := o.SetHandled(handler, "k", kv.Stamp{Version: 1}); err != nil {
+		if err := o.SetCheckpoint(handler, "k", kv.Stamp{Version: 1}); err != nil {
 			t.Fatal(err)
 		}
 	}
 	for _, tt := range []struct {
-		name     string
-		calls    int
-		interval time.Duration
-		handlers []string
-		marks    int // of "removed"
+		name        string
+		calls       int
+		interval    time.Duration
+		handlers    []string
+		checkpoints int // of "removed"
 	}{
 		{"many reloads", 100, time.Minute, []string{"kept"}, 1},
 		{"a jump of the clock", 1, 300 * 24 * time.Hour, []string{"kept"}, 1},
@@ -39,14 +39,14 @@ func TestMarksOfRemovedHandlersExpire(t *testing.T) {
 		}
 		o.stop()
 		o = open(t, path)
-		kept, _ := o.Handled("kept")
-		if removed, err := o.Handled("removed"); err != nil || len(kept) != 1 || len(removed) != tt.marks {
+		kept, _ := o.LoadCheckpoints("kept")
+		if removed, err := o.LoadCheckpoints("removed"); err != nil || len(kept) != 1 || len(removed) != tt.checkpoints {
 			t.Fatalf("after %s: got %v and %v, %v", tt.name, kept, removed, err)
 		}
 	}
 }
 
-func TestRetainInAFileWithoutMarks(t *testing.T) {
+func TestRetainInAFileWithoutCheckpoints(t *testing.T) {
 	t.Parallel()
 	o := manual(t, filepath.Join(t.TempDir(), "kv.db"), new(""))
 	o.put(t, 1)

@@ -38,20 +38,20 @@ func newHost() *host {
 	}
 }
 
-func (h *host) Handled(string) (map[string]kv.Stamp, error) {
+func (h *host) LoadCheckpoints(string) (map[string]kv.Stamp, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return maps.Clone(h.handled), nil
 }
 
-func (h *host) SetHandled(_, key string, mark kv.Stamp) error {
+func (h *host) SetCheckpoint(_, key string, checkpoint kv.Stamp) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.handled[key] = mark
+	h.handled[key] = checkpoint
 	return nil
 }
 
-func (h *host) Unmark(_ string, keys ...string) error {
+func (h *host) DeleteCheckpoints(_ string, keys ...string) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for _, key := range keys {
@@ -101,7 +101,7 @@ func (h *host) start(t *testing.T, spec string) *Runner {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return Start(Config{Store: h.store, Marks: h, Ready: h.ready, Run: h.run, Log: hclog.NewNullLogger()}, specs)
+	return Start(Config{Store: h.store, Checkpoints: h, Ready: h.ready, Run: h.run, Log: hclog.NewNullLogger()}, specs)
 }
 
 func (h *host) write(t *testing.T, key, value string) {
@@ -225,7 +225,7 @@ func TestKill(t *testing.T) {
 			h.write(t, tt.key, "2")
 			time.Sleep(time.Second)
 			after := newHost()
-			after.handled, _ = h.Handled("")
+			after.handled, _ = h.LoadCheckpoints("")
 			if h.saved != h.store.Changes() {
 				t.Errorf("%s: the script runs before its entry is saved", tt.key)
 			}
@@ -264,8 +264,8 @@ func TestReplacedStore(t *testing.T) {
 		h.unready = nil
 		h.mu.Unlock()
 		expect(t, "when it is ready", h.scripts(time.Minute), "absent=deleted")
-		if marks, _ := h.Handled(""); len(marks) != 3 {
-			t.Errorf("marks after the deletion: %v", marks)
+		if checkpoints, _ := h.LoadCheckpoints(""); len(checkpoints) != 3 {
+			t.Errorf("checkpoints after the deletion: %v", checkpoints)
 		}
 		if got := r.Status("absent"); got[0].State != Done {
 			t.Errorf("status of the deletion: %+v", got)
@@ -352,7 +352,7 @@ func TestChangedHandlerWaits(t *testing.T) {
 	})
 }
 
-func TestMarksLearnOfConfiguredHandlers(t *testing.T) {
+func TestCheckpointsLearnOfConfiguredHandlers(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		h := newHost()

@@ -6,7 +6,8 @@ import (
 	"time"
 )
 
-// A script of the user need not be repeatable, so it keeps its marks while its file is missing.
+// A script of the user need not be repeatable, so it keeps its checkpoints while its file is
+// missing.
 func TestOnlyAnInstallerRunsAgainAfterItsRemoval(t *testing.T) {
 	t.Parallel()
 	const first = "deploy/web/release=v1"

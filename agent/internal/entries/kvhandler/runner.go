@@ -17,25 +17,29 @@ import (
 	"github.com/gossip/gossip/agent/internal/entries/kv"
 )
 
-// Marks remember which entries a handler has handled. Package kvfile keeps them in a file.
-type Marks interface {
-	Handled(handler string) (map[string]kv.Stamp, error)
-	// SetHandled saves a mark. The zero mark means that a script was started and has not succeeded.
-	SetHandled(handler, key string, mark kv.Stamp) error
-	Unmark(handler string, keys ...string) error
-	// Retain names the configured handlers. The marks of others are removed after weeks.
+// CheckpointStore remembers which entries a handler has handled. Package kvfile implements it.
+type CheckpointStore interface {
+	LoadCheckpoints(handler string) (map[string]kv.Stamp, error)
+	// SetCheckpoint saves a checkpoint. The zero checkpoint means that a script was started and has
+	// not succeeded.
+	SetCheckpoint(handler, key string, checkpoint kv.Stamp) error
+	DeleteCheckpoints(handler string, keys ...string) error
+	// Retain names the configured handlers. The checkpoints of others are removed after weeks.
 	Retain(now time.Time, handlers []string) error
 	// Flush waits until the present entries of the store are saved.
 	Flush(ctx context.Context) error
 }
 
-type noMarks struct{}
+type noCheckpoints struct{}
 
-func (noMarks) Handled(string) (map[string]kv.Stamp, error) { return map[string]kv.Stamp{}, nil }
-func (noMarks) SetHandled(string, string, kv.Stamp) error   { return nil }
-func (noMarks) Unmark(string, ...string) error              { return nil }
-func (noMarks) Retain(time.Time, []string) error            { return nil }
-func (noMarks) Flush(context.Context) error                 { return nil }
+func (noCheckpoints) LoadCheckpoints(string) (map[string]kv.Stamp, error) {
+	return map[string]kv.Stamp{}, nil
+}
+
+func (noCheckpoints) SetCheckpoint(string, string, kv.Stamp) error { return nil }
+func (noCheckpoints) DeleteCheckpoints(string, ...string) error    { return nil }
+func (noCheckpoints) Retain(time.Time, []string) error             { return nil }
+func (noCheckpoints) Flush(context.Context) error                  { return nil }
 
 // Store has the entries. Get returns nil for a key that it does not have. If keys disappear without
 // a tombstone, its watchers must return all entries again.
@@ -47,8 +51,8 @@ type Store interface {
 // Config sets up a Runner.
 type Config struct {
 	Store Store
-	// Marks may be nil. All entries are then handled again after a restart.
-	Marks Marks
+	// Checkpoints may be nil. All entries are then handled again after a restart.
+	Checkpoints CheckpointStore
 	// Ready returns an error while the store may lack entries of its cluster. Until then, an absent key
 	// does not count as deleted. It may be nil.
 	Ready func() error
@@ -87,8 +91,8 @@ type Runner struct {
 
 // Start starts the handlers.
 func Start(cfg Config, specs []Spec) *Runner {
-	if cfg.Marks == nil {
-		cfg.Marks = noMarks{}
+	if cfg.Checkpoints == nil {
+		cfg.Checkpoints = noCheckpoints{}
 	}
 	if cfg.Ready == nil {
 		cfg.Ready = func() error { return nil }
@@ -99,11 +103,12 @@ func Start(cfg Config, specs []Spec) *Runner {
 	return r
 }
 
-// retainInterval is the time between two calls of Marks.Retain.
+// retainInterval is the time between two calls of Checkpoints.Retain.
 const retainInterval = 3 * time.Hour
 
-// retainMarks calls Marks.Retain after a delay, and then regularly. The caller holds mu.
-func (r *Runner) retainMarks(delay time.Duration) {
+// retainCheckpoints calls Checkpoints.Retain after a delay, and then regularly. The caller holds
+// mu.
+func (r *Runner) retainCheckpoints(delay time.Duration) {
 	if r.retain != nil {
 		r.retain.Stop()
 	}
@@ -114,8 +119,9 @@ func (r *Runner) retainMarks(delay time.Duration) {
 			return
 		}
 		handlers := slices.Collect(maps.Keys(r.running))
-		r.workers.Go(func() { _ = r.cfg.Marks.Retain(time.Now(), handlers) }) // marks only stay longer
-		r.retainMarks(retainInterval)
+		// After an error, the checkpoints only stay longer.
+		r.workers.Go(func() { _ = r.cfg.Checkpoints.Retain(time.Now(), handlers) })
+		r.retainCheckpoints(retainInterval)
 	})
 }
 
@@ -128,7 +134,7 @@ func (r *Runner) Replace(specs []Spec) {
 		return
 	}
 	defer r.cfg.changes.notify()
-	r.retainMarks(0) // reports to Config.Marks which handlers are still configured
+	r.retainCheckpoints(0) // reports to Config.Checkpoints which handlers are still configured
 
 	// Stop the handlers that were removed, and remember them until their scripts have ended.
 	for text, w := range r.running {
@@ -164,7 +170,7 @@ func (r *Runner) Replace(specs []Spec) {
 			// 'service init -remove' makes the installer forget its release. If the service returns,
 			// its handler must run again, although the release is the same.
 			if w.removed.Load() && s.Installs() != "" {
-				w.unmark(w.keys()...)
+				w.deleteCheckpoints(w.keys()...)
 			}
 		})
 	}

@@ -130,7 +130,7 @@ func (w *worker) loop() {
 	for w.life.Err() == nil {
 		changes, all := watcher.Poll()
 		finished := w.add(changes, all)
-		w.unmark(finished...)
+		w.deleteCheckpoints(finished...)
 		w.cfg.changes.notify()
 
 		awake := w.awake()
@@ -149,15 +149,15 @@ func (w *worker) loop() {
 
 // restore reads what was handled before the agent was started.
 func (w *worker) restore() {
-	marks, err := w.cfg.Marks.Handled(w.spec.Text)
+	checkpoints, err := w.cfg.Checkpoints.LoadCheckpoints(w.spec.Text)
 	if err != nil {
 		w.cfg.Log.Warn("cannot read which entries were handled before; all are handled again",
 			"script", w.spec.Command, "err", err)
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	for key, mark := range marks {
-		w.tasks[key] = &task{key: key, seen: true, Result: Result{Stamp: mark, State: Done}}
+	for key, checkpoint := range checkpoints {
+		w.tasks[key] = &task{key: key, seen: true, Result: Result{Stamp: checkpoint, State: Done}}
 	}
 	w.restored = true
 }
@@ -166,8 +166,7 @@ func (w *worker) restore() {
 // older entry counts, too, because the store may have been replaced. all means that changes has all
 // entries of the store.
 //
-// finished has the keys whose deletion is handled. The caller removes their marks, which are the
-// saved records of what the handler has handled.
+// finished has the keys whose deletion is handled. The caller removes their checkpoints.
 func (w *worker) add(changes []*kv.Entry, all bool) (finished []string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -191,7 +190,8 @@ func (w *worker) add(changes []*kv.Entry, all bool) (finished []string) {
 			// The first poll returns what the store had at the start. If no script has seen such a
 			// key, begin lets it wait until the store is ready.
 			t.fromLastRun = !w.polled && !t.seen
-		case e.Deleted && t.State == Done: // an earlier version of gossip has kept the mark of a handled deletion
+		case e.Deleted && t.State == Done:
+			// An earlier version of gossip has kept the checkpoint of a handled deletion.
 			delete(w.tasks, e.Key)
 			finished = append(finished, e.Key)
 		}
@@ -299,8 +299,8 @@ func (w *worker) handle(t *task) {
 	}
 	w.cfg.changes.notify()
 
-	// After a success, the entry's stamp is saved as the mark of what the handler has handled.
-	mark := e.Stamp()
+	// After a success, the entry's stamp is saved as the checkpoint.
+	checkpoint := e.Stamp()
 	if e == nil {
 		e = &kv.Entry{Key: t.key, Deleted: true}
 	}
@@ -311,16 +311,16 @@ func (w *worker) handle(t *task) {
 	}
 
 	start := time.Now()
-	output, err := w.run(ctx, e, mark, env)
+	output, err := w.run(ctx, e, checkpoint, env)
 	w.awaitSurvivors(t.key)
 	took := time.Since(start)
 
 	switch {
-	case err != nil: // saveStart has marked the key as unhandled, which also holds after a restart
+	case err != nil: // saveStart has recorded the key as unhandled, which also holds after a restart
 	case e.Deleted:
-		w.unmark(t.key)
+		w.deleteCheckpoints(t.key)
 	default:
-		if err := w.cfg.Marks.SetHandled(w.spec.Text, t.key, mark); err != nil {
+		if err := w.cfg.Checkpoints.SetCheckpoint(w.spec.Text, t.key, checkpoint); err != nil {
 			w.cfg.Log.Warn("the entry may be handled again when the agent restarts", "key", t.key, "err", err)
 		}
 	}
@@ -332,9 +332,11 @@ var errPostponed = errors.New("postponed")
 
 // run runs the script. While that cannot start for lack of resources, it tries again. It gives up
 // with errPostponed if the worker is stopped or paused, or if the entry has changed.
-func (w *worker) run(ctx context.Context, e *kv.Entry, mark kv.Stamp, env []string) (output string, err error) {
+func (w *worker) run(
+	ctx context.Context, e *kv.Entry, checkpoint kv.Stamp, env []string,
+) (output string, err error) {
 	for first := true; ; first = false {
-		output, err = w.cfg.Run(w.watch(ctx, e.Key, mark), w.spec.Command, env, e.Value)
+		output, err = w.cfg.Run(w.watch(ctx, e.Key, checkpoint), w.spec.Command, env, e.Value)
 		if !errors.Is(err, handler.ErrNotStarted) {
 			return output, err
 		}
@@ -351,7 +353,7 @@ func (w *worker) run(ctx context.Context, e *kv.Entry, mark kv.Stamp, env []stri
 		switch {
 		case ctx.Err() != nil: // Runner.Kill was called
 			return "", fmt.Errorf("%w: %w", err, context.Cause(ctx))
-		case stopped, w.paused(), !mark.Matches(w.cfg.Store.Get(e.Key).Stamp()):
+		case stopped, w.paused(), !checkpoint.Matches(w.cfg.Store.Get(e.Key).Stamp()):
 			return "", errPostponed
 		}
 	}
@@ -406,25 +408,25 @@ func (w *worker) begin(t *task, e *kv.Entry, ready bool, kill context.CancelCaus
 	return true
 }
 
-// saveStart prepares for a kill during a script. The entry is saved first, or the agent would return
-// with an older value than the script has applied. The zero mark matches no entry, so the script runs
-// again, whatever the store then has.
+// saveStart prepares for a kill during a script. The entry is saved first, or the agent would
+// return with an older value than the script has applied. The zero checkpoint matches no entry, so
+// the script runs again, whatever the store then has.
 func (w *worker) saveStart(key string) {
 	ctx, cancel := context.WithTimeout(w.life, flushWait)
 	defer cancel()
-	if err := w.cfg.Marks.Flush(ctx); err != nil && w.life.Err() == nil {
+	if err := w.cfg.Checkpoints.Flush(ctx); err != nil && w.life.Err() == nil {
 		w.cfg.Log.Warn("the handler runs for an entry that is not saved", "key", key, "err", err)
 	}
-	if err := w.cfg.Marks.SetHandled(w.spec.Text, key, kv.Stamp{}); err != nil {
+	if err := w.cfg.Checkpoints.SetCheckpoint(w.spec.Text, key, kv.Stamp{}); err != nil {
 		w.cfg.Log.Warn("cannot save that the handler has started", "key", key, "err", err)
 	}
 }
 
-func (w *worker) unmark(keys ...string) {
+func (w *worker) deleteCheckpoints(keys ...string) {
 	if len(keys) == 0 {
 		return
 	}
-	if err := w.cfg.Marks.Unmark(w.spec.Text, keys...); err != nil {
+	if err := w.cfg.Checkpoints.DeleteCheckpoints(w.spec.Text, keys...); err != nil {
 		w.cfg.Log.Warn("cannot forget that an entry was handled", "key", keys[0], "err", err)
 	}
 }

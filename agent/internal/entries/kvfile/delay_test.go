@@ -3,6 +3,7 @@ package kvfile
 import (
 	"fmt"
 	"path/filepath"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -54,6 +55,59 @@ func TestSavesDuringStorm(t *testing.T) {
 	})
 }
 
+func TestDelaysOfABatch(t *testing.T) {
+	t.Parallel()
+	var (
+		storm   = activity{changes: stormKeys, onlyInstances: true}
+		flood   = activity{changes: floodChanges}
+		both    = activity{changes: floodChanges, onlyInstances: true}
+		loading = activity{loading: true}
+		user    = activity{userChange: true}
+	)
+	times := func(n int, a activity) []activity { return slices.Repeat([]activity{a}, n) }
+	const ms = time.Millisecond
+
+	for name, tt := range map[string]struct {
+		pauseLeft time.Duration
+		during    []activity // each delay; the save is due after the last one
+		want      time.Duration
+	}{
+		"one change":        {0, []activity{{}}, 200 * ms},
+		"after a pause":     {-time.Second, []activity{storm}, 200 * ms},
+		"less than a flood": {0, []activity{{changes: floodChanges - 1}}, 200 * ms},
+		"a short flood":     {0, []activity{flood, flood, {}}, 600 * ms},
+		"an endless flood":  {0, times(15, flood), 3 * time.Second},
+
+		"the rest of a pause":     {time.Second, []activity{{}}, time.Second},
+		"a pause that is ending":  {ms, []activity{{}}, 200 * ms},
+		"less than a storm":       {time.Second, []activity{{changes: stormKeys - 1, onlyInstances: true}}, time.Second},
+		"a storm with a token":    {time.Second, []activity{{changes: stormKeys}}, time.Second},
+		"a short storm":           {time.Second, []activity{storm, {}}, 4 * time.Second},
+		"an endless storm":        {stormPause, times(10, storm), 30 * time.Second},
+		"endless storm and flood": {stormPause, times(24, both), 32800 * ms},
+		"a user ends a storm":     {stormPause, []activity{user, storm}, 200 * ms},
+		"a flood after a user":    {stormPause, []activity{user, both, {}}, 400 * ms},
+
+		"loading has no limit":    {0, append(times(99, loading), activity{}), 20 * time.Second},
+		"loading counts as flood": {0, append(times(14, loading), flood), 3 * time.Second},
+	} {
+		b := newBatch(tt.pauseLeft)
+		var waited time.Duration
+		for i, a := range tt.during {
+			if b.delay == 0 {
+				t.Errorf("%s: the save is due after %d of %d delays", name, i, len(tt.during))
+			}
+			if !a.userChange { // it interrupts its delay at once
+				waited += b.delay
+			}
+			b = b.next(a)
+		}
+		if b.delay != 0 || waited != tt.want {
+			t.Errorf("%s: waits for %v and then %v, want a save after %v", name, waited, b.delay, tt.want)
+		}
+	}
+}
+
 func TestWhichSavesBeginAPause(t *testing.T) {
 	t.Parallel()
 	type save struct {
@@ -82,7 +136,7 @@ func TestWhichSavesBeginAPause(t *testing.T) {
 		"16 in two saves, in four seconds": {[]save{{keys: 8, began: 2 * time.Second}, {after: 2 * time.Second, keys: 8}}, false},
 		"a storm after a long wait":        {[]save{{keys: 16, began: 4 * time.Second}, {after: batchDelay, keys: 16}}, true},
 	} {
-		var f File
+		var d stormDetector
 		now := time.Now()
 		for _, s := range tt.saves {
 			u := kv.Unsaved{Keys: map[string][]*kv.Entry{}, Urgency: kv.UrgencyNormal}
@@ -98,11 +152,11 @@ func TestWhichSavesBeginAPause(t *testing.T) {
 			}
 			now = now.Add(s.after)
 			if s.began > 0 {
-				f.lateSince = now.Add(-s.began)
+				d.lateSince = now.Add(-s.began)
 			}
-			f.pace(now, &u)
+			d.observe(now, u.Urgency, len(u.Keys))
 		}
-		if pauses := f.pauseEnd.After(now); pauses != tt.pauses {
+		if pauses := d.pauseEnd.After(now); pauses != tt.pauses {
 			t.Errorf("%s: pauses: %t", name, pauses)
 		}
 	}
