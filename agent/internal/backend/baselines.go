@@ -32,8 +32,8 @@ func (s *baselines) note(name string, now []gate.Instance, ignore []string) *gat
 	noted := gate.Note(now, ignore)
 	earlier, known := s.byService[name]
 	if known && !earlier.accepted { // the last change has not passed, so its baseline still applies
-		all.Limit(earlier.Baseline)
-		noted.Limit(earlier.Baseline)
+		all.Intersect(earlier.Baseline)
+		noted.Intersect(earlier.Baseline)
 	}
 
 	full := !known && len(s.byService) >= maxBaselines

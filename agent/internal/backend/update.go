@@ -176,8 +176,8 @@ func (b *Backend) changeInstances(
 	// have broken them. The baseline then excuses only what already failed before that update.
 	before, _ := u.Observe()
 	baseline := b.baselines.note(req.Service, before, req.IgnoreChecks.All())
-	excusesRemoved := u.Before().Limit(baseline)
-	if excusesRemoved {
+	stricter := u.Before().Intersect(baseline)
+	if stricter {
 		inform("the last update has not passed, so checks are compared with those before it; -ignore-check leaves one out")
 	}
 	if !u.HasChecks() {

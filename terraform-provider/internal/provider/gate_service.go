@@ -283,7 +283,7 @@ func (g *serviceGate) dropExcusesOfInstalled(ctx context.Context) error {
 	}
 	sent, err := g.sh.sendQuery(ctx, query, nil)
 	for _, name := range rule.evaluate(sent.queried, sent.Responses).expected {
-		g.own.Members[name].Baseline.Limit(&gate.Baseline{}) // an empty baseline excuses nothing
+		g.own.Members[name].Baseline.Intersect(&gate.Baseline{}) // an empty baseline excuses nothing
 	}
 	return err
 }
