@@ -62,7 +62,7 @@ func (p *Plan) Expected(o Outcome) (required, others []observe.Service) {
 		switch {
 		case step.Action == Skip:
 			// It was not started, and the plan reports that itself.
-		case p.requires(s):
+		case p.isRequired(s):
 			required = append(required, e)
 		case !p.in.isAwaitedOneShot(s.Name): // the install has already checked an awaited one-shot
 			others = append(others, e)
@@ -97,20 +97,30 @@ func (p *Plan) isOneShot(s compose.Service, containers compose.Containers, appli
 	return allFinished && applicationRuns
 }
 
-// requires reports whether a failure of a service counts as a failure of the release.
-func (p *Plan) requires(s compose.Service) bool {
-	switch {
-	case p.replaced.Has(s.Name):
+// isRequired reports whether a failure of a service counts as a failure of the release.
+func (p *Plan) isRequired(s compose.Service) bool {
+	if p.replaced.Has(s.Name) {
 		return true
-	case !p.in.WithFiles || !p.in.addsOrChanges(s): // the release has neither added nor changed it
-		return false
-	case p.in.isAwaitedOneShot(s.Name):
-		return p.in.Wanted.Require(s.Name)
-	case !p.in.Deploys(): // a broken sidecar must not stop an undo, or keep a new host out
-		return false
-	default: // it counts if this try of the deploy starts it, or an earlier try has created it
-		return p.Step(s.Name).Action != Keep || len(p.in.Attempted.Of(s.Name)) > 0
 	}
+
+	// A sidecar says nothing about a release that has neither added nor changed it.
+	changedByRelease := p.in.WithFiles && p.in.addsOrChanges(s)
+	if !changedByRelease {
+		return false
+	}
+
+	if p.in.isAwaitedOneShot(s.Name) {
+		return p.in.Wanted.Require(s.Name)
+	}
+
+	// A broken sidecar must not stop an undo, or keep a new host out.
+	if !p.in.Deploys() {
+		return false
+	}
+
+	startedNow := p.Step(s.Name).Action != Keep
+	createdByEarlierTry := len(p.in.Attempted.Of(s.Name)) > 0
+	return startedNow || createdByEarlierTry
 }
 
 // isDaemon reports whether a service is known to be no one-shot.
