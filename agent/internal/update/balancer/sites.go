@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/access"
 	"github.com/gossip/gossip/agent/internal/config"
 	"github.com/gossip/gossip/agent/internal/entries/kv"
 	"github.com/gossip/gossip/agent/internal/registry/definition"
@@ -75,14 +76,6 @@ func (b *Balancers) namesToRecord(f failover, exported []string) []string {
 	return []string{f.service}
 }
 
-// covers reports whether a recorded name or pattern stands for a service.
-func covers(pattern, service string) bool {
-	if start, isPattern := strings.CutSuffix(pattern, api.AnyService); isPattern {
-		return strings.HasPrefix(service, start)
-	}
-	return pattern == service
-}
-
 func validService(name string) bool {
 	if start, isPattern := strings.CutSuffix(name, api.AnyService); isPattern {
 		name = start + "a" // one of its names
@@ -127,7 +120,7 @@ func (b *Balancers) FailoverWarnings(service string) (warnings []string) {
 			return true
 		}
 		for site, services := range announcementOf(e).Failovers {
-			if slices.ContainsFunc(services, func(pattern string) bool { return covers(pattern, strings.ToLower(service)) }) {
+			if access.Covers(services, service) {
 				sites = append(sites, site)
 			}
 		}
