@@ -59,7 +59,7 @@ func TestOnlyImporters(t *testing.T) {
 	}{
 		{"github.com/hashicorp/memberlist", []string{"internal/cluster/gossip", "internal/cluster/gossip/transport", "internal/cluster/gossip/mlprivate", "internal/simulation/simnet"},
 			"memberlist is behind one adapter, so that all rules stay in the pure state machine; simnet is the network beneath it in tests"},
-		{"github.com/gossip/gossip/dnsserver", []string{"internal/dns/dnsbridge", "internal/dns/dnspath", "internal/frontend/httpserver", "internal/cli/dnscmd", "internal/simulation/bench", "internal/sites", "internal/setup"},
+		{"github.com/gossip/gossip/dnsserver", []string{"internal/dns/dnsbridge", "internal/dns/dnspath", "internal/frontend/httpserver", "internal/frontend/webapi", "internal/cli/dnscmd", "internal/simulation/bench", "internal/sites", "internal/setup"},
 			"the zone is built in one place; the others use the small DNS client, keys, labels, the zone as a file, and certificates"},
 		{"github.com/miekg/dns", []string{"internal/dns/dnsbridge"},
 			"miekg/dns will be replaced one day: it is behind one door"},

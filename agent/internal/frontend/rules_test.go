@@ -109,6 +109,8 @@ var httpRules = map[string]rule{
 
 	"GET /v1/gossip/failover/check": {access: open},
 
+	"GET /v1/gossip/dns-label": {access: open, request: "?name=mine"},
+
 	"POST /v1/gossip/entries/put":    {access: named, request: "?key=NAME/key", body: "secret", logs: "kv-put"},
 	"POST /v1/gossip/entries/delete": {access: named, request: "?key=NAME/key", logs: "kv-delete"},
 

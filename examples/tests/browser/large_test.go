@@ -114,6 +114,7 @@ func (c *cluster) serve(t testing.TB, real agent) string {
 	answer("gossip/attention", object{"level": "warn", "attention": c.problems})
 	answer("gossip/balancers", []object{})
 	answer("gossip/requests", object{})
+	mux.Handle("/v1/gossip/dns-label", httputil.NewSingleHostReverseProxy(home))
 	answer("gossip/deploys", object{"services": []object{}})
 	mux.HandleFunc("/v1/gossip/checks", func(w http.ResponseWriter, r *http.Request) {
 		i := slices.IndexFunc(c.members, func(m object) bool { return m["name"] == r.FormValue("node") })

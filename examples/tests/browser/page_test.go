@@ -123,6 +123,9 @@ func TestViews(t *testing.T) {
 	p.sees("The test took")
 	p.shot("member")
 
+	p.visit("#/members/web-2")
+	p.sees("web-2.node.gossip")
+
 	p.visit("#/members/removed")
 	p.sees("knows no member with this name", "As observed by web-1")
 

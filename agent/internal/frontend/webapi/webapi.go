@@ -144,6 +144,8 @@ func ownEndpoints() map[string]endpoint {
 
 		"failover/check": {http.MethodGet, (*session).checkFailover},
 
+		"dns-label": {http.MethodGet, dnsLabel},
+
 		"entries/put":    {http.MethodPost, (*session).putEntry},
 		"entries/delete": {http.MethodPost, (*session).deleteEntry},
 

@@ -2,10 +2,10 @@
 
 import {action, ago, clockTime, el, fill, link, List, statusLabel} from './dom.js';
 import {
-  byImportance, compare, countBy, distance, dnsLabel, matches, milliseconds, plural, stateSince, statusOf, tone,
+  byImportance, compare, countBy, distance, matches, milliseconds, plural, stateSince, statusOf, tone,
   versionOf, words,
 } from './model.js';
-import {notify, poller, refreshCoordinates, state} from './state.js';
+import {labelReader, notify, poller, refreshCoordinates, state} from './state.js';
 import {networkTest} from './networktest.js';
 
 const roundTrip = name => name === state.node ? undefined
@@ -100,6 +100,7 @@ export function member(name) {
     return story?.since;
   };
   const readChecks = poller('gossip/checks?' + new URLSearchParams({node: name}));
+  const readLabel = labelReader(name);
   const askAll = action('Ask all agents', () => {
     asked++;
     notify();
@@ -114,7 +115,7 @@ export function member(name) {
     fill(head, m ? [statusOf(m), m.since ?? since, m.note] : null, title);
     facts.hidden = offers.hidden = !m;
     if (m) {
-      fill(facts, [m.addr, m.tags, m.serf, versionOf(m), m.protocol, milliseconds(roundTrip(name)), state.info.dns?.zone], details);
+      fill(facts, [m.addr, m.tags, m.serf, versionOf(m), m.protocol, milliseconds(roundTrip(name)), state.info.dns?.zone, readLabel()], details);
       // A check can change without changing its instance, so the page also asks every few seconds.
       /** @type {Checks} */
       const checks = m.status === 'alive' && !m.serf && m.services.length > 0 ? readChecks(m.services, checksAge(m)) : {};
@@ -134,13 +135,13 @@ export function member(name) {
         : 'This agent knows no member with this name.')];
   }
 
-  function details([addr, tags, serf, version, protocol, rtt, zone]) {
+  function details([addr, tags, serf, version, protocol, rtt, zone, dnsLabel]) {
     const texts = tagTexts(tags);
     return [['Address', el('span.mono', null, addr)],
       ['Round trip', rtt || (name === state.node ? 'this agent' : 'not measured yet')],
       ['Agent', `${serf ? 'Serf' : `gossip ${version}`.trim()}, protocol ${protocol}`],
-      zone && ['DNS name', dnsLabel(name)
-        ? el('span.mono', null, `${dnsLabel(name)}.node.${zone.replace(/\.$/, '')}`) : 'generated, because the name is too long'],
+      zone && dnsLabel !== undefined && ['DNS name', dnsLabel
+        ? el('span.mono', null, `${dnsLabel}.node.${zone.replace(/\.$/, '')}`) : 'generated, because the name is too long'],
       ['Tags', texts.length ? texts.map(text => el('span.tag', null, text)) : 'none'],
     ].filter(Boolean).map(([label, value]) => el('div', null, el('dt', null, label), el('dd', null, value)));
   }

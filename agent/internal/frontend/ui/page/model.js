@@ -200,12 +200,3 @@ export function group(changes) {
   }
   return groups.reverse().map(g => ({...g, position: undefined})); // it changes when old changes expire
 }
-
-/** Returns the DNS label of a service or member as the DNS server does (package zone). For one that is too long, it returns the name if that is plain, or ''. */
-export function dnsLabel(name) {
-  const bytes = new TextEncoder().encode(name.replace(/[A-Z]/g, c => c.toLowerCase()));
-  const label = String.fromCharCode(...bytes).replace(/^[-_]|-$|_(?=x[0-9a-f]{2})|[^a-z0-9_-]/g,
-    c => '_x' + c.charCodeAt(0).toString(16).padStart(2, '0'));
-  if (label.length <= 63) return label;
-  return /^[\w:-]{1,63}(\.[\w:-]{1,63})*$/.test(name) ? name : '';
-}

@@ -1,8 +1,8 @@
 // The list of services, and the page of a service.
 
 import {action, ago, countList, el, fill, link, List, statusLabel} from './dom.js';
-import {compare, countBy, dnsLabel, plural, services, states, stateSince, words} from './model.js';
-import {nodes, poller, state} from './state.js';
+import {compare, countBy, plural, services, states, stateSince, words} from './model.js';
+import {labelReader, nodes, poller, state} from './state.js';
 import {aboutRequests, attentionReader, serviceProblems} from './attention.js';
 import {deployCard, deployedFor} from './deploys.js';
 import {check, checksAge, checksOf, filterField, tableHead} from './members.js';
@@ -46,6 +46,7 @@ const row = s => el('li', null, el('a.row.service', {href: link('services', s.na
 /** Returns the page of a service. */
 export function service(name) {
   const head = el('div'), dns = el('section.card'), readInfo = poller('gossip/info');
+  const readLabel = labelReader(name);
   const list = new List({key: i => `${i.member}/${i.id}`, row: instance, empty: 'No member offers this service.'});
   const deploys = deployCard(Infinity), readReleases = releaseReader(), unread = el('div');
   const more = el('p.hint', null, `The first ${rowsWithChecks} instances show their checks. For the others, open their member.`);
@@ -78,7 +79,7 @@ export function service(name) {
       el('p.lead', null, `${s.available} of ${plural(s.total, 'instance')} can get requests.`,
         s.broken > 0 && ` ${plural(s.broken, 'load balancer has', 'load balancers have')} a fault.`)]);
     const info = readInfo(null, 10000).value ?? state.info; // DNS starts late if its port was taken
-    fill(dns, [info.dns?.addr, info.dns?.zone, found.instances.some(i => i.instance.port)], address);
+    fill(dns, [info.dns?.addr, info.dns?.zone, found.instances.some(i => i.instance.port), readLabel()], address);
     const {sites, rules, active, checks} = state.links;
     failover.hidden = sites.length + rules.length === 0;
     if (!failover.hidden) {
@@ -104,10 +105,11 @@ export function service(name) {
     more.hidden = rows.length <= rowsWithChecks;
   }};
 
-  function address([addr, zone, ports]) {
+  function address([addr, zone, ports, label]) {
     if (!addr) return [el('h2', null, 'DNS'), el('p', null, 'DNS is disabled on this agent.')];
-    if (!dnsLabel(name)) return [el('h2', null, 'DNS'), el('p', null, 'The name is too long for DNS.')];
-    const full = `${dnsLabel(name)}.service.${zone.replace(/\.$/, '')}`;
+    if (label === undefined) return el('h2', null, 'DNS');
+    if (!label) return [el('h2', null, 'DNS'), el('p', null, 'The name is too long for DNS.')];
+    const full = `${label}.service.${zone.replace(/\.$/, '')}`;
     const [, host, port] = /^(.*):(\d+)$/.exec(addr);
     const server = ['0.0.0.0', '[::]', ''].includes(host) ? '127.0.0.1' : host.replace(/[[\]]/g, '');
     return [el('h2', null, 'DNS'), copyable('Name', full),

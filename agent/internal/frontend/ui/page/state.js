@@ -115,6 +115,17 @@ export function poller(path) {
   };
 }
 
+/**
+ * Returns a function that returns the DNS label of a service or member: '' if the name is too long,
+ * and undefined until the agent has answered. A label never changes, so it is read only once.
+ * @type {(name: string) => () => string | undefined}
+ */
+export function labelReader(name) {
+  const read = poller('gossip/dns-label?' + new URLSearchParams({name}));
+  let label;
+  return () => label ??= read(null, 10000).value?.label;
+}
+
 export const signedIn = () => sessionStorage.getItem(storage) !== null;
 
 /** Uses another token, or none. The page starts again, so that nothing of the old session stays. */
