@@ -3,6 +3,7 @@
 package clients
 
 import (
+	"context"
 	"flag"
 	"fmt"
 	"maps"
@@ -12,8 +13,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
+	"time"
 
 	"github.com/gossip/gossip/examples/tests/internal/harnesstest"
 	"github.com/gossip/gossip/examples/tests/internal/hosts"
@@ -101,11 +102,11 @@ func (c *cluster) awaitAnswers(hosts ...string) {
 
 // power runs a command of .ci/hosts, such as start or cut.
 func (c *cluster) power(command, host string) {
-	c.output(exec.Command(hosts.Script, command, c.dir, host))
+	c.output(hosts.Command(c.dir, command, host))
 }
 
 func (c *cluster) shell(host, script string) *exec.Cmd {
-	return exec.Command(hosts.Script, "on", c.dir, host, "set -e\n"+script)
+	return hosts.Shell(context.Background(), c.dir, host, "set +o pipefail\n"+script)
 }
 
 func (c *cluster) run(host, script string) string {
@@ -114,17 +115,11 @@ func (c *cluster) run(host, script string) string {
 }
 
 // runOnEach runs a script on all hosts at once.
-func (c *cluster) runOnEach(hosts []string, script string) {
+func (c *cluster) runOnEach(names []string, script string) {
 	c.Helper()
-	errs := make([]error, len(hosts))
-	var running sync.WaitGroup
-	for i, host := range hosts {
-		running.Go(func() { _, errs[i] = output(c.shell(host, script)) })
-	}
-	running.Wait()
-	for _, err := range errs {
-		c.check(err)
-	}
+	c.check(hosts.OnEach(names, func(host string) (string, error) {
+		return output(c.shell(host, script))
+	}))
 }
 
 func (c *cluster) output(cmd *exec.Cmd) string {
@@ -136,14 +131,7 @@ func (c *cluster) output(cmd *exec.Cmd) string {
 
 // output runs a command for at most two minutes, and returns all that it prints.
 func output(cmd *exec.Cmd) (string, error) {
-	limited := exec.Command("timeout", append([]string{"2m"}, cmd.Args...)...)
-	limited.Dir = cmd.Dir
-	limited.Env = cmd.Env
-	out, err := limited.CombinedOutput()
-	if err != nil {
-		return "", fmt.Errorf("%s: %w\n%s", cmd, err, out)
-	}
-	return string(out), nil
+	return hosts.Output(hosts.WithTimeout(2*time.Minute, cmd))
 }
 
 func (c *cluster) check(err error) {

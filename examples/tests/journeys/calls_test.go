@@ -4,7 +4,6 @@ package journeys
 
 import (
 	"encoding/json"
-	"errors"
 	"fmt"
 	"maps"
 	"os/exec"
@@ -12,9 +11,10 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"time"
+
+	"github.com/gossip/gossip/examples/tests/internal/hosts"
 )
 
 const (
@@ -84,16 +84,12 @@ func (c *cluster) callsJourney() {
 }
 
 // atOnce runs a script on several hosts.
-func (j *calls) atOnce(script string, hosts ...string) {
+func (j *calls) atOnce(script string, names ...string) {
 	j.Helper()
 	j.executed = append(j.executed, script)
-	errs := make([]error, len(hosts))
-	var running sync.WaitGroup
-	for i, host := range hosts {
-		running.Go(func() { _, errs[i] = expect(j.command(j.Context(), host, script), "") })
-	}
-	running.Wait()
-	check(j.T, errors.Join(errs...))
+	check(j.T, hosts.OnEach(names, func(host string) (string, error) {
+		return expect(j.command(j.Context(), host, script), "")
+	}))
 }
 
 func (j *calls) setUpHosts() {
@@ -147,10 +143,10 @@ func (j *calls) prints(host, script, want string) {
 // startClients starts all clients on the caller. Java and Node are not installed there, so they run from
 // this machine, in its network.
 func (j *calls) startClients() {
-	netns, err := expect(exec.Command(hostsScript, "netns", j.dir, caller), "")
+	netns, err := expect(hosts.Command(j.dir, "netns", caller), "")
 	check(j.T, err)
 	j.upload(caller, "testdata/client.py", "/usr/local/lib/client.py")
-	onApp := []string{hostsScript, "on", j.dir, caller}
+	onApp := slices.Clip(hosts.Command(j.dir, "on", caller).Args)
 	inNetwork := []string{"nsenter", "--net=" + netns}
 	start := func(name string, argv ...string) {
 		j.clients[name] = j.startLoadOf(exec.Command(argv[0], argv[1:]...))

@@ -58,7 +58,7 @@ func (c *cluster) logs(hosts ...string) {
 // machine does something to a host from outside: start, reboot, poweroff, cut, freeze or thaw.
 func (c *cluster) machine(action, host string) {
 	c.Helper()
-	_, err := expect(exec.Command(hostsScript, action, c.dir, host), "")
+	_, err := expect(hosts.Command(c.dir, action, host), "")
 	check(c.T, err)
 	if action == "reboot" || action == "poweroff" {
 		c.executed = append(c.executed, "sudo systemctl "+action) // as .ci/hosts does
@@ -110,8 +110,7 @@ func (c *cluster) tryFor(limit time.Duration, host, script, want string) (string
 
 // command returns a command that runs a script on a host, and stops at its first error.
 func (c *cluster) command(ctx context.Context, host, script string) *exec.Cmd {
-	script = "set -eo pipefail\n" + strings.ReplaceAll(script, "amd64", runtime.GOARCH)
-	return exec.CommandContext(ctx, hostsScript, "on", c.dir, host, script)
+	return hosts.Shell(ctx, c.dir, host, strings.ReplaceAll(script, "amd64", runtime.GOARCH))
 }
 
 // run runs a script once, and returns its output.

@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"slices"
 	"time"
+
+	"github.com/gossip/gossip/examples/tests/internal/hosts"
 )
 
 const viaHAProxy, viaNginx = "http://10.0.0.13/", "http://10.0.0.15/"
@@ -93,7 +95,8 @@ func (c *cluster) startLoadEvery(interval time.Duration, urls ...string) *load {
 
 func (c *cluster) startLoadOn(host string, interval time.Duration, urls ...string) *load {
 	c.Helper()
-	return c.startLoadOf(exec.Command(hostsScript, append([]string{"on", c.dir, host, "traffic", "load", interval.String()}, urls...)...))
+	args := append([]string{host, "traffic", "load", interval.String()}, urls...)
+	return c.startLoadOf(hosts.Command(c.dir, "on", args...))
 }
 
 // startLoadOf starts a client that prints its results as "traffic load" does.

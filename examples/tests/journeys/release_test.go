@@ -20,9 +20,8 @@ import (
 )
 
 const (
-	root        = "../../.." // of the repository
-	hostsScript = hosts.Script
-	manualDir   = "/usr/share/doc/gossip/"
+	root      = "../../.." // of the repository
+	manualDir = "/usr/share/doc/gossip/"
 )
 
 var otherPackages = flag.String("packages", "", "take the journeys with the release in this absolute `folder`")
@@ -152,14 +151,11 @@ func pollUntil(t *testing.T, limit time.Time, try func() error) {
 // of white space does not matter.
 func expect(cmd *exec.Cmd, want string) (string, error) {
 	cmd.WaitDelay = 5 * time.Second
-	out, err := cmd.CombinedOutput()
-	if err == nil && !strings.Contains(normalize(string(out)), normalize(want)) {
-		err = fmt.Errorf("the output does not contain %q", want)
+	out, err := hosts.Output(cmd)
+	if err == nil && !strings.Contains(normalize(out), normalize(want)) {
+		err = fmt.Errorf("%s: the output does not contain %q\n%s", cmd, want, out)
 	}
-	if err != nil {
-		err = fmt.Errorf("%s: %w\n%s", cmd, err, out)
-	}
-	return strings.TrimSpace(string(out)), err
+	return strings.TrimSpace(out), err
 }
 
 // exitCode returns that of the command of expect, or -1 if it has failed in another way.

@@ -4,9 +4,10 @@ package journeys
 
 import (
 	"os"
-	"os/exec"
 	"path/filepath"
 	"testing"
+
+	"github.com/gossip/gossip/examples/tests/internal/hosts"
 )
 
 // withoutStub configures systemd-resolved as Amazon Linux 2023 does.
@@ -41,7 +42,7 @@ func (c *cluster) resolvers() {
 	c.run(web1, "sudo gossip init -dns prod")
 	c.resolvesAcrossReboot(web1)
 
-	_, err = expect(exec.Command(hostsScript, "base", c.dir, "network-manager"), "")
+	_, err = expect(hosts.Command(c.dir, "base", "network-manager"), "")
 	check(c.T, err)
 	c.upload(web2, filepath.Join(c.dir, "base.tar"), "/tmp/base.tar")
 	c.run(web2, withNetworkManager)

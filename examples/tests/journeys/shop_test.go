@@ -5,12 +5,13 @@ import (
 	"maps"
 	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/gossip/gossip/examples/tests/internal/hosts"
 )
 
 const shopURL, apiURL = "https://shop.example.com/?form", "https://api.example.com/orders?get"
@@ -150,7 +151,7 @@ func (s *shop) publish(changes ...string) {
 	file, err := os.ReadFile(filepath.Join(root, "examples/shop/Containerfile"))
 	check(s.T, err)
 	m := regexp.MustCompile(`(?s)FROM (\S+).*--no-install-recommends (.*?) &&`).FindStringSubmatch(string(file))
-	_, err = expect(exec.Command(hostsScript, "base", s.dir, strings.ReplaceAll(m[2], " ", ",")), "")
+	_, err = expect(hosts.Command(s.dir, "base", strings.ReplaceAll(m[2], " ", ",")), "")
 	check(s.T, err)
 	s.upload(outside, filepath.Join(s.dir, "base.tar"), "base.tar")
 	s.startDockerOn(outside)

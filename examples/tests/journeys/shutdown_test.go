@@ -1,10 +1,9 @@
 package journeys
 
 import (
-	"errors"
-	"os/exec"
-	"sync"
 	"time"
+
+	"github.com/gossip/gossip/examples/tests/internal/hosts"
 )
 
 // stopTime limits the whole shutdown of a host, of which the drain may take 30 s.
@@ -16,15 +15,11 @@ printf '[Unit]\nAfter=multi-user.target\n[Service]\nExecStartPre=sleep 2\n' | su
 sudo systemctl daemon-reload`
 
 // machines is machine for several hosts at the same time.
-func (c *cluster) machines(action string, hosts ...string) {
+func (c *cluster) machines(action string, names ...string) {
 	c.Helper()
-	errs := make([]error, len(hosts))
-	var running sync.WaitGroup
-	for i, host := range hosts {
-		running.Go(func() { _, errs[i] = expect(exec.Command(hostsScript, action, c.dir, host), "") })
-	}
-	running.Wait()
-	check(c.T, errors.Join(errs...))
+	check(c.T, hosts.OnEach(names, func(host string) (string, error) {
+		return expect(hosts.Command(c.dir, action, host), "")
+	}))
 }
 
 func (j *journey) powerOff(hosts ...string) {

@@ -3,6 +3,7 @@
 package mixed
 
 import (
+	"context"
 	"flag"
 	"fmt"
 	"os"
@@ -72,13 +73,13 @@ func (c *cluster) printLog(host string) {
 
 // shell returns a command that runs a script on a host.
 func (c *cluster) shell(host, script string) *exec.Cmd {
-	return exec.Command("timeout", "3m", hosts.Script, "on", c.dir, host, "set -eo pipefail; "+script)
+	return hosts.WithTimeout(3*time.Minute, hosts.Shell(context.Background(), c.dir, host, script))
 }
 
 // network returns the path of a host's network namespace.
 func (c *cluster) network(host string) string {
 	c.Helper()
-	return c.run(exec.Command(hosts.Script, "netns", c.dir, host))
+	return c.run(hosts.Command(c.dir, "netns", host))
 }
 
 // write creates a file on a host. All users can read and execute it.

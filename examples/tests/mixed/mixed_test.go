@@ -58,7 +58,7 @@ func TestMixedCluster(t *testing.T) {
 // join starts a web server on a host, and lets a platform set up its agent with an invitation.
 func (c *cluster) join(name, host string, setUp platform) {
 	c.Logf("%s joins", name)
-	c.run(exec.Command(hosts.Script, "start", c.dir, host))
+	c.run(hosts.Command(c.dir, "start", host))
 	c.write(host, "/srv/index.html", name+"\n")
 	c.run(c.shell(host, "sudo systemd-run busybox httpd -f -p 8000 -h /srv"))
 

@@ -14,11 +14,8 @@ import (
 
 const root = "../../.." // of the repository
 
-// Script is the path of .ci/hosts.
-const Script = root + "/.ci/hosts"
-
 // Boot starts fresh hosts, which have the Debian packages of some folders, and end with the test.
-// It returns the argument DIR for Script.
+// It returns the argument dir for Command and Shell.
 func Boot(t *testing.T, releases ...string) (dir string) {
 	t.Helper()
 	dir = t.TempDir()
@@ -30,7 +27,7 @@ func Boot(t *testing.T, releases ...string) (dir string) {
 		}
 	}
 
-	cmd := exec.Command(Script, "up", dir)
+	cmd := Command(dir, "up")
 	cmd.Stderr = t.Output()
 	stdin, err := cmd.StdinPipe()
 	check(t, err)
@@ -55,7 +52,7 @@ func Upload(t *testing.T, dir, host, from, to string) {
 	check(t, err)
 	defer file.Close()
 
-	cmd := exec.Command(Script, "on", dir, host, "sudo install -D /dev/stdin "+to)
+	cmd := Command(dir, "on", host, "sudo install -D /dev/stdin "+to)
 	cmd.Stdin = file
 	run(t, cmd)
 }
@@ -64,27 +61,26 @@ func Upload(t *testing.T, dir, host, from, to string) {
 // folder of a release. If this machine has neither program, the test is skipped.
 func InstallTerraform(t *testing.T, dir, host, release, version string) {
 	t.Helper()
-	program, err := exec.Command(root+"/.ci/terraform", "-no-build").Output()
+	path, err := exec.Command(root+"/.ci/terraform", "-no-build").Output()
 	if err != nil {
 		t.Skip("there is neither terraform nor tofu; .ci/terraform builds one")
 	}
-	Upload(t, dir, host, strings.TrimSpace(string(program)), "/usr/local/bin/terraform")
+	Upload(t, dir, host, strings.TrimSpace(string(path)), "/usr/local/bin/terraform")
 
 	archive := fmt.Sprintf("terraform-provider-gossip_%s_linux_%s.zip", version, runtime.GOARCH)
 	for _, registry := range []string{"registry.terraform.io", "registry.opentofu.org"} {
 		Upload(t, dir, host, filepath.Join(release, "terraform-provider", archive), "/mirror/"+registry+"/gossip/gossip/"+archive)
 	}
 
-	cmd := exec.Command(Script, "on", dir, host, "cat >.terraformrc")
+	cmd := Command(dir, "on", host, "cat >.terraformrc")
 	cmd.Stdin = strings.NewReader("disable_checkpoint = true\nprovider_installation {\n filesystem_mirror {\n path = \"/mirror\"\n }\n}\n")
 	run(t, cmd)
 }
 
 func run(t *testing.T, cmd *exec.Cmd) {
 	t.Helper()
-	if out, err := cmd.CombinedOutput(); err != nil {
-		t.Fatalf("%s: %v\n%s", cmd, err, out)
-	}
+	_, err := Output(cmd)
+	check(t, err)
 }
 
 func check(t *testing.T, err error) {
