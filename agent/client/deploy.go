@@ -10,6 +10,7 @@ import (
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/deploy/rollout/force"
 	"github.com/gossip/gossip/agent/internal/deploy/rollout/outage"
+	"github.com/gossip/gossip/agent/x/hostwait"
 )
 
 // This file has the course of a deploy. Its tests are in internal/deploy/rollout: deploy_test.go for a
@@ -223,52 +224,20 @@ func (d *deploy) rollOut(ctx context.Context) error {
 	return nil
 }
 
-// awaitHosts reads the status until the hosts allow a deploy, for up to AwaitHosts. If they do not,
-// it returns the last reason. It does not wait if the agent lacks deploys, or refuses the token.
+// awaitHosts reads the status until the hosts allow a deploy, for up to AwaitHosts.
 func (d *deploy) awaitHosts(ctx context.Context) error {
-	deadline := time.Now().Add(d.AwaitHosts)
-	for {
-		err := d.checkHosts(ctx)
-		if err == nil {
-			return nil
-		}
-
-		permanent := errors.Is(err, ErrUnsupported) || errors.Is(err, ErrAuth)
-		if permanent || !time.Now().Before(deadline) {
-			return err
-		}
-
-		d.note("waiting, because %v", err)
-		if !pause(ctx) {
-			return err
-		}
-	}
-}
-
-// checkHosts reads the status, and returns why no deploy can start: the agent refuses, or fewer than
-// MinHosts hosts would take part. An undo is exempt from both rules.
-// Terraform waits for min_hosts before this, in terraform-provider/internal/session/deploy.go.
-func (d *deploy) checkHosts(ctx context.Context) error {
-	if err := d.refresh(ctx); err != nil {
-		return err
-	}
-	if d.Undo {
-		return nil
-	}
-	if d.status.Refusal != "" {
-		return errors.New(d.status.Refusal)
-	}
-
-	included := 0
-	for _, h := range d.status.Hosts {
-		if !h.State.LeftOut() {
-			included++
-		}
-	}
-	if included < d.MinHosts {
-		return fmt.Errorf("only %d of %d hosts have the service %s", included, d.MinHosts, d.Service)
-	}
-	return nil
+	return hostwait.Until(ctx, hostwait.Config{
+		Service:  d.Service,
+		MinHosts: d.MinHosts,
+		Undo:     d.Undo,
+		Timeout:  d.AwaitHosts,
+		Status: func(ctx context.Context) (api.DeployStatus, error) {
+			err := d.refresh(ctx)
+			return d.status, err
+		},
+		Permanent: []error{ErrUnsupported, ErrAuth},
+		Waiting:   func(cause error) { d.note("waiting, because %v", cause) },
+	})
 }
 
 // plan tries the deploy without changing anything, so that a refusal comes before the first change.

@@ -8,6 +8,7 @@ import (
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/deploy/rollout/kind"
 	"github.com/gossip/gossip/agent/internal/deploy/rollout/outage"
+	"github.com/gossip/gossip/agent/x/failing"
 )
 
 // This file has the client's part of a deploy during an outage. Package outage describes the rules.
@@ -54,12 +55,12 @@ func (d *deploy) checkEarlierOutage(ctx context.Context) error {
 func (d *deploy) outageError(r api.Rollout, failedShare float64) error {
 	remedies := ""
 	k := kind.OfRollout(r)
-	if k == kind.Deploy && r.StableVersion != 0 {
+	if k == kind.Deploy && failing.Revertible(r) {
 		remedies += "; if the release is the cause, run " + d.command("deploy", d.Service, "-undo")
 	}
 	if k.AsksHealth(d.Service) {
 		remedies += "; behind a maintenance page, deploy with -max-errors 100%"
 	}
-	return fmt.Errorf("%s is the release of %s, but requests still fail: %.1f%% of the last ones got 5xx or no answer%s",
-		d.id, d.Service, 100*failedShare, remedies)
+	return fmt.Errorf("%s is the release of %s, but %s%s",
+		d.id, d.Service, failing.Clause(failedShare), remedies)
 }

@@ -22,6 +22,7 @@ import (
 	"github.com/hashicorp/terraform-plugin-go/tftypes"
 
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/x/failing"
 	"github.com/gossip/gossip/terraform-provider/internal/validate"
 )
 
@@ -298,13 +299,12 @@ func rolloutMembers(r api.Rollout) string {
 // rolloutWarnings returns the warnings of a rollout or deploy. If it was promoted although requests
 // fail, as after an outage at its start, the last one says so.
 func rolloutWarnings(r api.Rollout) []string {
-	if r.State != api.RolloutPromoted || r.FailedShare == 0 {
+	if !failing.AfterPromotion(r) {
 		return r.Warnings
 	}
 
-	text := fmt.Sprintf("requests still fail: %.1f%% of the last ones got 5xx or no answer", 100*r.FailedShare)
-	canReturn := r.StableVersion != 0 && !r.Options.Restart && !r.Options.Repair
-	if canReturn {
+	text := failing.Clause(r.FailedShare)
+	if failing.Revertible(r) {
 		text += "; if this change is the cause, revert it in the configuration, and apply again"
 	}
 	return append(slices.Clip(r.Warnings), text)

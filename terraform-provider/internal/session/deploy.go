@@ -4,13 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/hashicorp/terraform-plugin-log/tflog"
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/client"
+	"github.com/gossip/gossip/agent/x/hostwait"
 )
 
 // This file waits for the agent and for min_hosts, and then deploys. Its test is TestDeployLife in
@@ -91,37 +91,20 @@ func (a *Agent) Deploy(
 
 // awaitHosts returns when the deploy can begin, or when req.AwaitHosts has passed.
 func (a *Agent) awaitHosts(ctx context.Context, req DeployRequest) error {
-	const pause = 500 * time.Millisecond
-	until := time.Now().Add(req.AwaitHosts)
-	logged := "" // the last cause in the log
-	for {
-		status, err := a.DeployStatus(ctx, req.Service)
-		hosts := slices.DeleteFunc(slices.Clone(status.Hosts), func(h api.DeployHost) bool { return h.State.LeftOut() })
+	err := hostwait.Until(ctx, hostwait.Config{
+		Service:  req.Service,
+		MinHosts: req.MinHosts,
+		Timeout:  req.AwaitHosts,
+		Status: func(ctx context.Context) (api.DeployStatus, error) {
+			return a.DeployStatus(ctx, req.Service)
+		},
+		Permanent: []error{ErrUnsupported, client.ErrAuth},
+		Waiting:   func(cause error) { logWait(ctx, cause) },
+	})
 
-		var cause error // why the deploy cannot begin yet
-		switch {
-		case errors.Is(err, ErrUnsupported), errors.Is(err, client.ErrAuth):
-			return err // waiting does not help
-		case !time.Now().Before(until):
-			return err
-		case err != nil:
-			cause = err
-		case status.Refusal != "":
-			cause = errors.New(status.Refusal)
-		case len(hosts) < req.MinHosts:
-			cause = fmt.Errorf("only %d of %d hosts have the service %s", len(hosts), req.MinHosts, req.Service)
-		default:
-			return nil
-		}
-
-		if cause.Error() != logged {
-			logged = cause.Error()
-			logWait(ctx, cause)
-		}
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
-			return cause
-		}
+	// client.Deploy reports missing hosts, so that the check of the caller comes first.
+	if _, notReady := errors.AsType[hostwait.NotReadyError](err); notReady && ctx.Err() == nil {
+		return nil
 	}
+	return err
 }

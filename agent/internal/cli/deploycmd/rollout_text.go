@@ -12,6 +12,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/deploy/rollout/kind"
 	"github.com/gossip/gossip/agent/internal/deploy/rollout/outage"
 	"github.com/gossip/gossip/agent/internal/system/phrase"
+	"github.com/gossip/gossip/agent/x/failing"
 )
 
 // planText describes a rollout before its first step. Members with a note come first.
@@ -189,13 +190,14 @@ func rolloutResult(r api.Rollout, goal api.RolloutState, sudo string) (text stri
 // stillFailingText returns the last lines for a rollout that was promoted although requests fail, or
 // "". An outage at its start excuses a release that fails as many requests.
 func stillFailingText(r api.Rollout, sudo string) string {
-	if r.State != api.RolloutPromoted || r.FailedShare == 0 {
+	if !failing.AfterPromotion(r) {
 		return ""
 	}
 
-	text := fmt.Sprintf("Requests still fail: %.1f%% of the last ones got 5xx or no answer.\n", 100*r.FailedShare)
+	clause := failing.Clause(r.FailedShare)
+	text := strings.ToUpper(clause[:1]) + clause[1:] + ".\n"
 	switch k := kind.OfRollout(r); {
-	case r.StableVersion == 0:
+	case !failing.Revertible(r):
 		// There is nothing to return to.
 	case k == kind.Deploy:
 		text += fmt.Sprintf("If the release is the cause, run: %sgossip deploy %s -undo\n",

@@ -11,6 +11,7 @@ import (
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/deploy/rollout/kind"
+	"github.com/gossip/gossip/agent/x/failing"
 )
 
 // MaxWait is the time within which a deploy starts despite an outage.
@@ -25,5 +26,5 @@ func Is(failedShare float64) bool { return failedShare >= 0.5 }
 // Outlasts reports whether a deploy was promoted, but its service is still in an outage. Such a deploy
 // keeps its release, because the one before was no better, but has not succeeded.
 func Outlasts(r api.Rollout) bool {
-	return r.State == api.RolloutPromoted && kind.OfRollout(r).Deploys() && Is(r.FailedShare)
+	return failing.AfterPromotion(r) && kind.OfRollout(r).Deploys() && Is(r.FailedShare)
 }
