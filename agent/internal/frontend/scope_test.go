@@ -157,7 +157,7 @@ func TestTokenForOneKey(t *testing.T) {
 	for _, tc := range [][3]string{
 		{"PUT", "kv/release/web", "true"}, {"GET", "kv/release/?keys", `["release/web"]`}, {"DELETE", "kv/release/web", "true"},
 		{"PUT", "kv/release/webshop"}, {"GET", "kv/release/webshop"}, {"DELETE", "kv/release/web?recurse"},
-		{"GET", "catalog/services"}, {"GET", "health/state/critical"},
+		{"GET", "catalog/services"}, {"GET", "health/state/critical"}, {"GET", "gossip/targets?tag=metrics"},
 	} {
 		if got := f.http(token, tc[0], "/v1/"+tc[1], ""); got.refused != (tc[2] == "") || !got.refused && got.text != tc[2] {
 			t.Errorf("%v: got %+v", tc, got)
@@ -170,6 +170,21 @@ func TestTokenForOneKey(t *testing.T) {
 	}
 	if !f.rpc(token, api.CommandKVList, api.KVListRequest{Key: "release/web", Prefix: true, Export: true}).refused {
 		t.Error("an incomplete export is allowed")
+	}
+}
+
+func TestTargetsByTagStayInTheScope(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, nil)
+	for _, name := range bothNames {
+		definition := `{"name": "` + name + `", "port": 81, "tags": ["metrics"]}`
+		_, err := f.dial(f.writer).ServiceRegister(t.Context(), api.ServiceRegisterRequest{Definition: []byte(definition)})
+		f.check(err)
+	}
+	for token, want := range map[string]int{f.reader: 2, f.scoped: 1} {
+		if got := f.http(token, "GET", "/v1/gossip/targets?tag=metrics", ""); strings.Count(got.text, `"targets"`) != want {
+			t.Errorf("got %+v, want %d targets", got, want)
+		}
 	}
 }
 

@@ -19,16 +19,22 @@ type targetGroup struct {
 	Labels  map[string]string `json:"labels"`
 }
 
-// targets returns the instances of the named services that have a port, as targets for Prometheus. It
-// includes those of failed members, so that Prometheus notices that their metrics are missing.
+// targets returns instances with a port, as targets for Prometheus. An instance needs every tag of the
+// request, and any one of its services. The list includes the instances of failed members, so that
+// Prometheus notices that their metrics are missing.
 func (s *session) targets(r *http.Request) (any, error) {
 	names := r.URL.Query()["service"]
-	if len(names) == 0 || slices.Contains(names, "") {
-		return nil, errors.New("name a service: ?service=NAME")
+	tags := r.URL.Query()["tag"]
+	if conditions := slices.Concat(names, tags); len(conditions) == 0 || slices.Contains(conditions, "") {
+		return nil, errors.New("name a service or a tag: ?service=NAME or ?tag=TAG")
 	}
 	if err := s.backend.SeeServices(names...); err != nil {
 		return nil, err
 	}
+	if err := s.backend.SeeAnyService(); err != nil {
+		return nil, err
+	}
+
 	snap := s.view.Load()
 	if c := snap.Confidence; !c.Synced { // after an error, Prometheus keeps its previous targets
 		return nil, errors.New(c.Distrust())
@@ -46,8 +52,10 @@ func (s *session) targets(r *http.Request) (any, error) {
 		}
 		services, _ := m.Instances() // the DNS server logs tags that cannot be read
 		for _, i := range services {
-			selected := slices.ContainsFunc(wanted, func(q service.Query) bool { return q.Selects(i.Name) })
-			if !selected || i.Port == 0 {
+			selects := func(q service.Query) bool { return q.Selects(i.Name) }
+			named := len(wanted) == 0 || slices.ContainsFunc(wanted, selects)
+			tagged := service.Selector{Tags: tags}.Matches(service.Node{}, i)
+			if !named || !tagged || i.Port == 0 {
 				continue
 			}
 

@@ -50,6 +50,7 @@ type Backend interface {
 	Stats() (api.Stats, error)
 	View() (*view.Store, error)
 	SeeServices(names ...string) error
+	SeeAnyService() error
 	Subscribe() (*event.Cursor, error)
 	Recent(since time.Time, limit int) ([]history.Change, error)
 

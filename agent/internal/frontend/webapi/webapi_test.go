@@ -61,6 +61,8 @@ func (b backend) Subscribe() (*event.Cursor, error) { return b.events.Subscribe(
 
 func (backend) SeeServices(...string) error { return nil }
 
+func (backend) SeeAnyService() error { return nil }
+
 func (backend) Recent(since time.Time, limit int) ([]history.Change, error) {
 	return history.New("n1", time.Now()).Changes(since, limit), nil
 }
