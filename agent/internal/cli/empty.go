@@ -32,7 +32,7 @@ var emptyRules = map[string]emptyRule{
 	"rollout undo":  {selects: []string{"id"}},
 	"service drain": {argument: true, optional: []string{"rpc-addr"}},
 	"service init": {
-		selects: []string{"check", "compose", "run", "unit", "dir", "key-file", "remove-key", "config-dir", "unit-dir"},
+		selects: []string{"check", "tag", "compose", "run", "unit", "dir", "key-file", "remove-key", "config-dir", "unit-dir"},
 	},
 	"service maintenance": {argument: true, optional: []string{"rpc-addr"}},
 	"service register":    {optional: []string{"id", "address", "check-http", "check-tcp", "rpc-addr"}},

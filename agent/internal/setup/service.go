@@ -21,6 +21,9 @@ type ServiceOptions struct {
 	Check  string   // the path or public URL of an HTTP check; "" checks the port
 	Smoke  []string // the paths of the smoke test
 	Worker bool     // in place of Port and Check
+	Tags   []string
+	Meta   map[string]string
+	Weight int // while the check passes; 0 is the default
 
 	ConfigDir string
 
@@ -116,6 +119,12 @@ func (o ServiceOptions) check() error {
 	if err := definition.CheckSmokePaths(o.Smoke); err != nil {
 		return fmt.Errorf("-smoke: %w", err)
 	}
+	if _, ok := o.Meta[definition.SmokeMeta]; ok {
+		return fmt.Errorf("in place of -meta %s, use -smoke", definition.SmokeMeta)
+	}
+	if _, ok := o.Meta[definition.WorkerMeta]; ok {
+		return fmt.Errorf("in place of -meta %s, use -worker", definition.WorkerMeta)
+	}
 	return nil
 }
 
@@ -175,7 +184,7 @@ func (s *ServiceRun) prepare(ctx context.Context, opts Options) (err error) {
 // take a serving instance out of traffic.
 func (s *ServiceRun) checkWithAgent(ctx context.Context) error {
 	if s.Plan.Own != nil { // this command defines the service, and not another file
-		if err := checkRegistered(s.Name, s.Agent.Instances); err != nil {
+		if err := checkRegistered(s.ServiceOptions, s.Agent.Instances); err != nil {
 			return err
 		}
 	}

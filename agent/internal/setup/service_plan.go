@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/gossip/gossip/agent/api"
@@ -38,8 +40,11 @@ func (p ServicePlan) IsWorker() bool { return p.Own != nil && p.Own.IsWorker() }
 
 func (o ServiceOptions) definesService() bool {
 	hasTests := o.Check != "" || len(o.Smoke) > 0
-	return o.Port != 0 || o.Worker || hasTests
+	return o.Port != 0 || o.Worker || hasTests || o.HasDetails()
 }
+
+// HasDetails reports whether the options give the service tags, meta or a weight.
+func (o ServiceOptions) HasDetails() bool { return len(o.Tags) > 0 || len(o.Meta) > 0 || o.Weight != 0 }
 
 // CheckOwnFile returns an error if the user has written the file at a path. text is "" if there is none.
 func CheckOwnFile(path, text string) error {
@@ -97,6 +102,10 @@ func (s *ServiceRun) planFromOptions(before *definition.Service, elsewhere []def
 			return p, fmt.Errorf("another file in %s defines %s; in place of -smoke, give it meta { %s = %q } there",
 				o.ConfigDir, o.Name, definition.SmokeMeta, strings.Join(o.Smoke, " "))
 		}
+		if o.HasDetails() {
+			return p, fmt.Errorf("another file in %s defines %s; set its tags, meta and weight there",
+				o.ConfigDir, o.Name)
+		}
 		if o.Port != 0 || o.Check != "" || !s.Describes {
 			return p, fmt.Errorf("another file in %s defines %s; remove it there, "+
 				"or use it with only -compose or -run", o.ConfigDir, o.Name)
@@ -104,6 +113,10 @@ func (s *ServiceRun) planFromOptions(before *definition.Service, elsewhere []def
 	} else {
 		if o.Port == 0 && len(o.Smoke) > 0 {
 			return p, errors.New("-smoke needs a service with -port; to add it, repeat all options of the service")
+		}
+		if o.Port == 0 && !o.Worker && o.HasDetails() {
+			return p, errors.New("-tag, -meta and -weight need a service with -port or -worker; " +
+				"to add them, repeat all options of the service")
 		}
 		if o.Port == 0 && !o.Worker {
 			return p, errors.New("name the port of the service with -port")
@@ -121,43 +134,104 @@ func (s *ServiceRun) planFromOptions(before *definition.Service, elsewhere []def
 // defineService returns the service of the options, both parsed and as an HCL block. before is the
 // service as the command has defined it earlier, or nil.
 func defineService(o ServiceOptions, before *definition.Service) (*definition.Service, string, error) {
+	fields := map[string]any{"name": o.Name}
+	block := fmt.Sprintf("service {\n  name = %q\n", o.Name)
+	if !o.Worker {
+		fields["port"] = int(o.Port)
+		block += fmt.Sprintf("  port = %d\n", o.Port)
+	}
+
+	if len(o.Tags) > 0 {
+		var tags []any
+		var quoted []string
+		for _, tag := range o.Tags {
+			tags = append(tags, tag)
+			quoted = append(quoted, quoteHCL(tag))
+		}
+		fields["tags"] = tags
+		block += fmt.Sprintf("  tags = [%s]\n", strings.Join(quoted, ", "))
+	}
+	if o.Weight != 0 {
+		fields["weights"] = map[string]any{"passing": o.Weight}
+		block += fmt.Sprintf("  weights {\n    passing = %d\n  }\n", o.Weight)
+	}
+
+	var checkErr error
+	if !o.Worker {
+		var lines string
+		fields["check"], lines, checkErr = defineCheck(o, before)
+		block += "  check {\n" + lines + "  }\n"
+	}
+	if meta, lines := defineMeta(o); len(meta) > 0 {
+		fields["meta"] = meta
+		block += "  meta {\n" + lines + "  }\n"
+	}
+
 	const strict = true
-	if o.Worker {
-		s, err := definition.ServiceFromObject(map[string]any{
-			"name": o.Name,
-			"meta": map[string]any{definition.WorkerMeta: "true"},
-		}, strict)
-		block := fmt.Sprintf("service {\n  name = %q\n  meta {\n    %s = \"true\"\n  }\n}\n", o.Name, definition.WorkerMeta)
-		return &s, block, err
-	}
-
-	check, lines, checkErr := defineCheck(o, before)
-	fields := map[string]any{"name": o.Name, "port": int(o.Port), "check": check}
-	block := fmt.Sprintf("service {\n  name = %q\n  port = %d\n  check {\n%s  }\n", o.Name, o.Port, lines)
-	if len(o.Smoke) > 0 {
-		paths := strings.Join(o.Smoke, " ")
-		fields["meta"] = map[string]any{definition.SmokeMeta: paths}
-		block += fmt.Sprintf("  meta {\n    %s = %q\n  }\n", definition.SmokeMeta, paths)
-	}
-
 	s, err := definition.ServiceFromObject(fields, strict)
 	return &s, block + "}\n", cmp.Or(checkErr, err)
 }
 
-// checkRegistered returns an error if the definition of the command would replace more than a check,
-// or would stand beside an instance that the user takes for the same.
-func checkRegistered(name string, instances []api.LocalService) error {
+// defineMeta returns the meta of the options, both as fields and as the lines of its HCL block.
+func defineMeta(o ServiceOptions) (map[string]any, string) {
+	meta := map[string]any{}
+	var b strings.Builder
+	if o.Worker {
+		meta[definition.WorkerMeta] = "true"
+		fmt.Fprintf(&b, "    %s = \"true\"\n", definition.WorkerMeta)
+	}
+	if len(o.Smoke) > 0 {
+		paths := strings.Join(o.Smoke, " ")
+		meta[definition.SmokeMeta] = paths
+		fmt.Fprintf(&b, "    %s = %q\n", definition.SmokeMeta, paths)
+	}
+	for _, key := range slices.Sorted(maps.Keys(o.Meta)) {
+		meta[key] = o.Meta[key]
+		fmt.Fprintf(&b, "    %s = %s\n", quoteHCL(key), quoteHCL(o.Meta[key]))
+	}
+	return meta, b.String()
+}
+
+// quoteHCL returns a string of HCL 1 for any text. After "${", quotes and backslashes would lose their
+// meaning up to the next "}", so that dollar sign is escaped.
+func quoteHCL(text string) string { return strings.ReplaceAll(strconv.Quote(text), "${", `\u0024{`) }
+
+// checkRegistered returns an error if the definition of the command would drop a part of a registered
+// service, or would stand beside an instance that the user takes for the same.
+func checkRegistered(o ServiceOptions, instances []api.LocalService) error {
 	for _, s := range instances {
 		if s.Configured {
 			continue
 		}
 
 		checks := slices.DeleteFunc(slices.Clone(s.Checks), func(c api.CheckResult) bool { return c.Node })
-		hasDetails := s.Address != "" || len(s.Tags) > 0 || len(s.Meta) > 0 || s.Weights != nil
-		if s.ID != name || hasDetails || len(checks) > 1 {
+		if s.ID != o.Name || s.Address != "" || len(checks) > 1 {
 			return fmt.Errorf("%s is registered with more than a port and a check; "+
 				"define it in a file, and run this command with only -compose or -run", s.ID)
 		}
+		if option := missingOption(o, s); option != "" {
+			return fmt.Errorf("%s is registered with more than these options; add %s, or deregister it first",
+				s.ID, option)
+		}
 	}
 	return nil
+}
+
+// missingOption returns an option without which a registered service would lose a detail, or "".
+func missingOption(o ServiceOptions, s api.LocalService) string {
+	for _, tag := range s.Tags {
+		if !slices.Contains(o.Tags, tag) {
+			return fmt.Sprintf("-tag for %q", tag)
+		}
+	}
+	meta, _ := defineMeta(o)
+	for _, key := range slices.Sorted(maps.Keys(s.Meta)) {
+		if meta[key] == nil {
+			return fmt.Sprintf("-meta for the key %q", key)
+		}
+	}
+	if s.Weights != nil && o.Weight == 0 {
+		return "-weight"
+	}
+	return ""
 }

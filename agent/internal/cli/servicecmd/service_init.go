@@ -37,7 +37,8 @@ DNS and the load balancers list it while the check passes. Running the command a
 With -check https://NAME/PATH, the check still asks this instance in plain HTTP. It sends the name and
 the scheme in headers, as the load balancer does.
 
-To give the service tags or further checks, define it in a file instead.
+The options replace those of an earlier run, so repeat each -tag, -meta and -weight that should stay.
+To give the service further checks, define it in a file instead.
 
 The rest is for deploys. With -compose or -run, 'gossip deploy' can install the releases of the service
 on this host. For a service that is defined in a file, leave out -port and -check.
@@ -56,7 +57,8 @@ key to a service that is set up, use only its name and -key-file.
 If the cluster has a release, the command installs it. An instance that gets traffic is drained for
 that, and hosts take turns.`,
 		Options: cli.OptionsFirst(
-			[]string{"port", "check", "remove", "dry-run", "no-start", "config-dir", "format"}, "Options for deploys"),
+			[]string{"port", "check", "tag", "meta", "weight", "remove", "dry-run", "no-start", "config-dir", "format"},
+			"Options for deploys"),
 		Setup: func(c *cli.Env, fs *flag.FlagSet) cli.Action {
 			var o serviceinit.Options
 			o.Note = func(text string) { fmt.Fprintln(c.Stderr, output.OneLine(errors.New(text))) }
@@ -65,6 +67,7 @@ that, and hosts take turns.`,
 			port := fs.Uint("port", 0, "`PORT`: port of the service")
 			fs.StringVar(&o.Check, "check", "",
 				"`PATH`: check this path by HTTP, such as /health, or https://NAME/health (default: only connect to the port)")
+			details := detailFlags(fs)
 			fs.Var((*cli.StringList)(&o.Smoke), "smoke",
 				"`PATH`: in a deploy, request this page before the host gets traffic again; may be repeated, up to 8 times")
 			fs.BoolVar(&o.Worker, "worker", false,
@@ -96,6 +99,9 @@ that, and hosts take turns.`,
 			fs.StringVar(&o.UnitDir, "unit-dir", "", "`DIR`: directory for the systemd units (default /etc/systemd/system)")
 
 			return func(ctx context.Context, args []string) error {
+				o.Tags = details.tags
+				o.Meta = details.meta
+				o.Weight = details.weight
 				if len(files) > 0 {
 					o.Compose = files[0]
 					o.Overrides = files[1:]
@@ -165,7 +171,7 @@ func checkServiceInitOptions(o serviceinit.Options, port uint, keyFile string, m
 	hasPortOrCheck := port != 0 || o.Check != ""
 	hasUnitOrProgram := len(o.Units) > 0 || o.Program != ""
 	setsInstaller := o.Compose != "" || o.Dir != "" || hasUnitOrProgram
-	describesService := hasPortOrCheck || len(o.Smoke) > 0 || o.Worker || setsInstaller
+	describesService := hasPortOrCheck || len(o.Smoke) > 0 || o.Worker || o.HasDetails() || setsInstaller
 	changesKeys := o.RemoveKey != "" || keyFile != ""
 
 	switch {
@@ -187,6 +193,8 @@ func checkServiceInitOptions(o serviceinit.Options, port uint, keyFile string, m
 		return cli.Usagef("a worker has no port; leave out -worker, or -port and -check")
 	case o.Worker && len(o.Smoke) > 0:
 		return cli.Usagef("a worker has no pages; leave out -worker or -smoke")
+	case o.Worker && o.Weight != 0:
+		return cli.Usagef("a worker gets no traffic; leave out -worker or -weight")
 	case o.Reinstall && o.NoStart:
 		return cli.Usagef("-reinstall needs a running agent, so it does not work with -no-start")
 	case o.Timeout <= 0 || minHealthy < 0:

@@ -41,8 +41,7 @@ Use it for a managed database, for example. It needs an address, and has no chec
 			fs.String("id", "", "`ID`: ID of the instance, if the host has several instances of the service (default: the name)")
 			fs.String("address", "", "`ADDRESS`: address of the service (default: the address of the member)")
 			port := fs.Uint("port", 0, "`PORT`: port of the service")
-			var tags cli.StringList
-			fs.Var(&tags, "tag", "`TAG`: tag of the instance; may be repeated")
+			details := detailFlags(fs)
 			checkHTTP := fs.String("check-http", "",
 				"`URL`: check this URL, or this path at the address of the service; a status of 2xx is healthy")
 			checkTCP := fs.String("check-tcp", "",
@@ -78,9 +77,7 @@ Use it for a managed database, for example. It needs an address, and has no chec
 						return cli.Usagef("give a file, or at least -name")
 					}
 					fields["port"] = *port
-					if len(tags) > 0 {
-						fields["tags"] = tags
-					}
+					details.addTo(fields)
 					if checks := checkDefinitions(*checkHTTP, *checkTCP, *interval); checks != nil {
 						fields["checks"] = checks
 					}
