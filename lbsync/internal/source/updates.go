@@ -15,16 +15,16 @@ import (
 const minAnnounce, maxAnnounce = 50 * time.Millisecond, 2 * time.Second
 
 // ServeUpdates announces this process to the agent, and answers the questions of updates until ctx
-// ends. It reconnects after each error. It returns at once if req has neither services nor entries.
+// ends. It reconnects after each error. It also announces a request without services and entries,
+// because that replaces the announcement of an earlier configuration, which updates would wait for.
 //
 // It calls refused with the error while the agent refuses the announcement, and with nil otherwise.
 func ServeUpdates(
 	ctx context.Context, cfg config.Source, req api.BalancerRequest,
 	answer func(api.BalancerQuestion) api.BalancerAnswer, refused func(error), log *slog.Logger,
 ) {
-	if len(req.Services) == 0 && len(req.Entries) == 0 {
-		return
-	}
+	// If nothing should wait for this process, a refusal does no harm.
+	awaited := len(req.Services) > 0 || len(req.Entries) > 0
 
 	// The agent asks for a report as soon as it has accepted the announcement.
 	answerAccepted := func(q api.BalancerQuestion) api.BalancerAnswer {
@@ -48,12 +48,13 @@ func ServeUpdates(
 		// So only a lack of rights counts at once. Other refusals must last until the longest pause.
 		_, ofAgent := errors.AsType[*client.RemoteError](err)
 		lasts := errors.Is(err, client.ErrAuth) || (ofAgent && pause == maxAnnounce)
-		if lasts {
+		harms := lasts && awaited
+		if harms {
 			refused(err)
 		} else {
 			refused(nil)
 		}
-		if lasts && !logged {
+		if harms && !logged {
 			logged = true
 			log.Error("updates of services do not wait for this load balancer", "error", err)
 		}
