@@ -34,6 +34,8 @@ type WatchRequest struct {
 	// AllSites adds the sites after the next one to Failover, as backups in the order of the rule. It is for
 	// clients that use only some instances of a service.
 	AllSites bool `codec:",omitempty"`
+	// Suspects asks for WatchRecord.Suspects. Agents of 0.10.0 ignore it.
+	Suspects bool `codec:",omitempty"`
 	// Heartbeat is the time without a record after which the agent sends one without changes. 0
 	// means never. Values below MinHeartbeat count as that.
 	Heartbeat time.Duration
@@ -60,6 +62,9 @@ type WatchRecord struct {
 	Deregistered map[string][]string `codec:",omitempty"`
 	// Removed has the names of members that are gone, with their instances.
 	Removed []string `codec:",omitempty"`
+	// Suspects are the sorted names of all members that are alive, but have not answered a probe.
+	// Each of them either refutes that, or is marked as failed. Records with More do not have them.
+	Suspects []string `codec:",omitempty"`
 	// Details has an element for each of Registered, by the name of one of Members. It is sent only
 	// for WatchRequest.Export.
 	Details map[string][]InstanceDetail `codec:",omitempty"`

@@ -21,6 +21,7 @@ type replica struct {
 	members    []api.Member           // as last taken, sorted by name
 	changed    map[string]*api.Member // since then; nil for a member that is gone
 	confidence *api.Confidence
+	suspects   []string
 	partial    []api.WatchRecord // of a revision that is not complete yet
 	fresh      bool              // a revision was completed since the last take
 	err        error
@@ -53,6 +54,7 @@ func (r *replica) record(body []byte) (last bool) {
 	}
 	r.partial = nil
 	r.confidence = record.Confidence
+	r.suspects = record.Suspects
 	r.fresh = true
 	return false
 }
@@ -102,10 +104,10 @@ func (r *replica) lastTaken(name string) *api.Member {
 	return nil
 }
 
-// take returns the members and the confidence of the newest complete revision. ok reports whether a
-// revision was completed since the last call. If no member has changed, members is the same slice
-// as before. err is set if the watch has failed.
-func (r *replica) take() (members []api.Member, confidence *api.Confidence, ok bool, err error) {
+// take returns the members, the confidence and the suspects of the newest complete revision. ok
+// reports whether a revision was completed since the last call. If no member has changed, Members is
+// the same slice as before. err is set if the watch has failed.
+func (r *replica) take() (revision View, ok bool, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
@@ -130,7 +132,7 @@ func (r *replica) take() (members []api.Member, confidence *api.Confidence, ok b
 
 	ok = r.fresh
 	r.fresh = false
-	return r.members, r.confidence, ok, r.err
+	return View{Members: r.members, Confidence: r.confidence, Suspects: r.suspects}, ok, r.err
 }
 
 func findMember(sorted []api.Member, name string) (int, bool) {

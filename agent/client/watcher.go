@@ -50,6 +50,8 @@ type WatcherConfig struct {
 	Failover []string
 	// AllSites is [api.WatchRequest.AllSites].
 	AllSites bool
+	// Suspects fills View.Suspects.
+	Suspects bool
 	// Resync is how often the view is confirmed if nothing changes; 0 means DefaultResync. An agent
 	// that does not answer is noticed within this time plus Client.Timeout.
 	Resync time.Duration
@@ -77,6 +79,9 @@ type View struct {
 	// Confidence is how reliable the list is; nil if the agent does not report it, as Serf. It
 	// applies to a Connected view only.
 	Confidence *api.Confidence
+	// Suspects is [api.WatchRecord.Suspects], if WatcherConfig.Suspects is set. It applies to a
+	// Connected view only.
+	Suspects []string
 	// Node is the name of the agent's own member; empty before the first list or if it is unknown.
 	Node string
 	// Datacenter is that of the agent; empty before the first list, or if it does not know sites.
@@ -228,6 +233,7 @@ func (w *Watcher) followChanges(ctx context.Context, c *Client, from origin) (li
 		Heartbeat:   heartbeat,
 		Failover:    w.cfg.Failover,
 		AllSites:    w.cfg.AllSites,
+		Suspects:    w.cfg.Suspects,
 	}
 
 	if err := c.CheckServices(ctx, w.cfg.Require...); err != nil {
@@ -252,11 +258,11 @@ func (w *Watcher) followChanges(ctx context.Context, c *Client, from origin) (li
 
 		// Publish a complete revision even if the watch has failed after it.
 		start := time.Now()
-		members, confidence, ok, err := state.take()
+		revision, ok, err := state.take()
 		if ok {
 			listed = true
 			maxSilence = heartbeat + c.timeout
-			w.publish(members, confidence, from, since)
+			w.publish(revision, from, since)
 		}
 		if err != nil {
 			return listed, err
@@ -287,7 +293,7 @@ func (w *Watcher) followLists(ctx context.Context, c *Client, from origin) (list
 		sort.Slice(members, func(i, j int) bool { return members[i].Name < members[j].Name })
 		w.selectServices(members)
 		listed = true
-		w.publish(members, confidence, from, since)
+		w.publish(View{Members: members, Confidence: confidence}, from, since)
 
 		resync.Reset(w.cfg.Resync)
 		w.rest(ctx, start)
@@ -356,30 +362,28 @@ func drain(events *EventStream) error {
 	}
 }
 
-// publish makes members, which are sorted by name, the newest view. since is the start of the
-// connection. If nothing has changed, the view keeps its Rev, and readers are not woken.
-func (w *Watcher) publish(members []api.Member, confidence *api.Confidence, from origin, since time.Time) {
+// publish completes next, which has what the agent has sent, and makes it the newest view. since is
+// the start of the connection. If nothing has changed, the view keeps its Rev, and readers are not
+// woken.
+func (w *Watcher) publish(next View, from origin, since time.Time) {
 	if last, _ := w.Watch(); !last.Connected {
-		w.cfg.Logger.Info("connected to the agent", "addr", w.cfg.Client.Addr, "members", len(members))
+		w.cfg.Logger.Info("connected to the agent", "addr", w.cfg.Client.Addr, "members", len(next.Members))
 	}
 
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	next := View{
-		Members:    members,
-		Connected:  true,
-		Since:      since,
-		Updated:    time.Now(),
-		Confidence: confidence,
-		Node:       from.node,
-		Datacenter: from.datacenter,
-		Rev:        w.view.Rev,
-	}
+	next.Connected = true
+	next.Since = since
+	next.Updated = time.Now()
+	next.Node = from.node
+	next.Datacenter = from.datacenter
+	next.Rev = w.view.Rev
 
 	unchanged := w.view.Connected &&
 		w.view.Node == from.node &&
-		sameConfidence(w.view.Confidence, confidence) &&
-		slices.EqualFunc(w.view.Members, members, sameMember)
+		sameConfidence(w.view.Confidence, next.Confidence) &&
+		slices.Equal(w.view.Suspects, next.Suspects) &&
+		slices.EqualFunc(w.view.Members, next.Members, sameMember)
 	if unchanged {
 		next.Members = w.view.Members // readers may compare pointers
 		w.view = next

@@ -160,6 +160,7 @@ func (c *Cluster) newGossip() error {
 		Hidden:        c.awaitsName,
 		Tried:         tried,
 		Resolve:       c.seeds.resolveForJoin,
+		Suspects:      c.view.SetSuspects,
 		Inbox:         c.core,
 		Log:           c.logs.Logger("gossip"),
 		Std:           c.logs.Std(),

@@ -108,6 +108,9 @@ func watchRecord(c *msgpack.Codec, r *api.WatchRecord) {
 			msgpack.Field(c, "Removed", &r.Removed, reflected)
 		}
 		msgpack.Field(c, "Revision", &r.Revision, msgpack.Number)
+		if decoding || len(r.Suspects) > 0 {
+			msgpack.Field(c, "Suspects", &r.Suspects, reflected)
+		}
 	})
 }
 

@@ -71,6 +71,7 @@ func TestRecordsWithoutReflection(t *testing.T) {
 	records := []any{api.UserEventRecord{}, api.WatchRecord{}, api.WatchRecord{
 		Revision: 7, More: true, Confidence: &api.Confidence{Synced: true}, Members: testMembers(),
 		Deregistered: map[string][]string{"a": {"web"}}, Removed: []string{"b"}, NodeChecks: map[string]api.NodeChecks{"a": {}},
+		Suspects: []string{"a"},
 	}}
 	for i, n := range []int{0, 1, 31, 32, 127, 128, 255, 256, 65535, 65536} {
 		text := strings.Repeat("x", n)

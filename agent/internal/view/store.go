@@ -23,6 +23,7 @@ type Store struct {
 	catalog  catalog
 	filter   *filter   // see Only
 	external []*Member // sorted by name; immutable
+	suspects suspects
 }
 
 // NewStore returns a store with an empty snapshot of revision 0.

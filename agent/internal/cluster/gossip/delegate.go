@@ -148,6 +148,7 @@ func (d *delegate) NotifyJoin(n *memberlist.Node) {
 	if !d.starvation.massStart.sendsOnce(time.Now()) {
 		d.piggyback.wake()
 	}
+	(*Gossip)(d).suspectsMayHaveChanged()
 	d.failures.join(node(n))
 }
 

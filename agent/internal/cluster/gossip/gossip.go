@@ -120,6 +120,9 @@ type Config struct {
 	// Observe receives observations about members, most of them from that log. It must be quick,
 	// and may be nil.
 	Observe func(Evidence)
+	// Suspects receives the sorted names of the suspected members after each change. They include
+	// members that have failed since their suspicion. It must be quick, and may be nil.
+	Suspects func(names []string)
 	// Transport replaces UDP and TCP in tests; nil means the real network.
 	Transport Transport
 }
@@ -162,6 +165,8 @@ type Gossip struct {
 	joined    chan struct{} // capacity 1
 	versions  chan struct{} // capacity 1; see versionWatch
 	joining   chan struct{} // one join at a time (Serf reference 2.4)
+	// suspicions has the capacity 1; see suspectsMayHaveChanged.
+	suspicions chan struct{}
 
 	incarnations mlprivate.IncarnationCache
 	// askForRefutations starts an exchange of state, unless there were too many; see limitAsks.
@@ -216,6 +221,8 @@ func New(cfg Config) (*Gossip, error) {
 		joining:  make(chan struct{}, 1),
 		running:  running,
 		stop:     stop,
+
+		suspicions: make(chan struct{}, 1),
 	}
 	if g.framing, err = newClusterFraming(cfg); err != nil {
 		return nil, fmt.Errorf("start gossip: %w", err)
@@ -339,6 +346,9 @@ func (g *Gossip) Listen() (err error) {
 	g.filter.Start()
 
 	g.spawn(g.maintain)
+	if cfg.Suspects != nil {
+		g.spawn(g.reportSuspects)
+	}
 	g.spawn(func() { g.eagerPush.run(g.running) })
 	g.spawn(func() { g.piggyback.run(g.running) })
 	return nil

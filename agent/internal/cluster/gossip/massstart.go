@@ -173,11 +173,16 @@ func (g *Gossip) retransmitSize(members func() int) func() int {
 	}
 }
 
-// wrapMemberQueue applies Gossip.retransmitSize to memberlist's queue. Call it before this agent
-// has peers: until then, memberlist sends nothing from the queue.
+// wrapMemberQueue applies Gossip.retransmitSize to memberlist's queue, and looks for suspicions while
+// that has messages. Call it before this agent has peers: until then, memberlist sends nothing from
+// the queue.
 func (g *Gossip) wrapMemberQueue() {
 	queue := g.list.Queue()
-	queue.NumNodes = g.retransmitSize(queue.NumNodes)
+	size := g.retransmitSize(queue.NumNodes)
+	queue.NumNodes = func() int {
+		g.suspectsMayHaveChanged()
+		return size()
+	}
 }
 
 // paceTickers makes memberlist gossip factor times less often. A factor above 1 means a mass start:

@@ -24,6 +24,8 @@ func (g *Gossip) observe(e Evidence) {
 		g.starvation.massStart.noteChange(time.Now())
 	case history.ProbeFailed:
 		g.starvation.watch()
+	case history.Suspect:
+		time.AfterFunc(loggedEarly, g.suspectsMayHaveChanged)
 	}
 	if g.cfg.Observe != nil {
 		g.cfg.Observe(e)

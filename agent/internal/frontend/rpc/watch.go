@@ -24,6 +24,10 @@ func (c *conn) startWatch(seq uint64, req api.WatchRequest) answer {
 	if err != nil {
 		return answer{err: err}
 	}
+	local, err := c.backend.View()
+	if err != nil {
+		return answer{err: err}
+	}
 
 	ctx, st, err := c.addStream(seq, ordinaryStream)
 	if err != nil {
@@ -32,22 +36,33 @@ func (c *conn) startWatch(seq uint64, req api.WatchRequest) answer {
 	return answer{afterReply: func() {
 		c.tasks.Go(func() {
 			defer c.removeStream(seq, st)
-			c.streamChanges(ctx, seq, members, req)
+			c.streamChanges(ctx, seq, members, local, req)
 		})
 	}}
 }
 
 // streamChanges sends the records of a watch until it ends. There is no queue: it compares the
 // snapshot that the client has with the newest one, so a slow client gets merged changes.
-func (c *conn) streamChanges(ctx context.Context, seq uint64, members feed, req api.WatchRequest) {
+func (c *conn) streamChanges(ctx context.Context, seq uint64, members feed, local *view.Store, req api.WatchRequest) {
 	wanted := newSelection(req)
 	sent := &view.Snapshot{}
+	var suspects []string
 	var heartbeat <-chan time.Time // restarts with each record; nil if the client wants none
 	due := true                    // the first record and heartbeats are sent even without a change
 
 	for ctx.Err() == nil {
 		snap, changed := members()
+		var suspectsChanged <-chan struct{} // nil if the client wants none
+		if req.Suspects {
+			before := suspects
+			suspects, suspectsChanged = local.WatchSuspects(snap)
+			due = due || !slices.Equal(suspects, before)
+		}
+
 		for record := range wanted.records(sent, snap, req, due) {
+			if !record.More {
+				record.Suspects = suspects
+			}
 			if !c.sendRecord(seq, record) {
 				return
 			}
@@ -61,6 +76,7 @@ func (c *conn) streamChanges(ctx context.Context, seq uint64, members feed, req 
 		select {
 		case <-changed.Local: // compare again
 		case <-changed.Sites: // compare again
+		case <-suspectsChanged: // compare again
 		case <-heartbeat:
 			due = true
 		case <-ctx.Done(): // ends the loop

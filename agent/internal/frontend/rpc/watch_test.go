@@ -404,3 +404,38 @@ func TestWatchOfAnyCase(t *testing.T) {
 		})
 	}
 }
+
+func TestWatchOfSuspects(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		a := newMember("a", "10.0.0.1")
+		b := newMember("b", "10.0.0.2")
+		backend := watchBackend(true, a, b)
+		s := serve(t, rpc.Config{}, backend)
+		ordinary := watchServices(t, s, nil)
+		balancer := client.NewWatcher(client.WatcherConfig{Client: client.Config{Dialer: s.Dial}, Suspects: true})
+		go func() { _ = balancer.Run(t.Context()) }()
+		synctest.Wait()
+		received := ordinary.received.Load()
+
+		expect := func(when string, want ...string) {
+			t.Helper()
+			time.Sleep(time.Millisecond)
+			if v, _ := balancer.Watch(); !slices.Equal(v.Suspects, want) {
+				t.Errorf("%s, the suspects are %v, want %v", when, v.Suspects, want)
+			}
+		}
+		backend.Store.SetSuspects([]string{"a", "b", "unknown"})
+		expect("after the suspicions", "a", "b")
+		backend.Store.SetSuspects([]string{"b"})
+		expect("after a refutation", "b")
+		if more := ordinary.received.Load() - received; more > 0 {
+			t.Errorf("a client that has not asked for suspects got %d bytes", more)
+		}
+
+		failed := *b
+		failed.Status = view.StatusFailed
+		backend.Store.Publish([]*view.Member{a, &failed})
+		expect("after the failure")
+	})
+}

@@ -42,6 +42,39 @@ func TestAssumptionNodeTable(t *testing.T) {
 	})
 }
 
+func TestAssumptionSuspicionTimers(t *testing.T) {
+	t.Parallel()
+	inTestbed(t, func(b testbed) {
+		m := b.start(1, withProbes)
+		b.send(m, aliveAt("other", 2, 1))
+		queue := m.list.Queue()
+		calls := 0
+		queue.NumNodes = func() int { calls++; return 2 }
+
+		for _, step := range []struct {
+			what     string
+			message  []byte
+			suspects []string
+		}{
+			{"a suspicion", SuspectMessage("other", 1, "m3"), []string{"other"}},
+			{"its refutation", aliveAt("other", 2, 2), nil},
+			{"a second suspicion", SuspectMessage("other", 2, "m3"), []string{"other"}},
+			{"the failure", DeadMessage("other", 2, "m3"), nil},
+		} {
+			queue.Reset()
+			calls = 0
+			queue.GetBroadcasts(0, 1000)
+			b.equal("calls of an empty queue", calls, 0)
+
+			b.send(m, step.message)
+			queue.GetBroadcasts(0, 1000)
+			b.equal("calls after "+step.what, calls, 1)
+			b.equal("suspects after "+step.what, m.list.Suspects(), step.suspects)
+			b.equal("failed after "+step.what, m.list.HasFailed("other"), step.what == "the failure")
+		}
+	})
+}
+
 func TestAssumptionHealthScore(t *testing.T) {
 	t.Parallel()
 	inTestbed(t, func(b testbed) {

@@ -8,16 +8,24 @@
 //
 // # PrivateFields
 //
-// Memberlist has the fields nodes, nodeLock, awareness, broadcasts, tickers and tickerLock.
-//   - Reason: the next five assumptions use them.
-//   - Upstream hook: those of the five.
+// Memberlist has the fields nodes, nodeMap, nodeTimers, nodeLock, awareness, broadcasts, tickers
+// and tickerLock.
+//   - Reason: the next six assumptions use them.
+//   - Upstream hook: those of the six.
 //
 // # NodeTable
 //
-// The field nodes has the state and the incarnation of each node. memberlist calls NotifyAlive or
-// NotifyLeave with nodeLock held when it applies an alive or a dead message.
+// The fields nodes and nodeMap have the state and the incarnation of each node. memberlist calls
+// NotifyAlive or NotifyLeave with nodeLock held when it applies an alive or a dead message.
 //   - Reason: agents compare incarnations, and distinguish a leave from a failure.
 //   - Upstream hook: an iterator over all nodes, with state and incarnation.
+//
+// # SuspicionTimers
+//
+// The keys of the field nodeTimers are the suspected members. memberlist queues a message when a
+// suspicion begins or ends, and calls NumNodes of that queue only while it has messages.
+//   - Reason: load balancers act on suspicions, and an idle agent must not poll for them.
+//   - Upstream hook: a delegate for suspicions.
 //
 // # HealthScore
 //

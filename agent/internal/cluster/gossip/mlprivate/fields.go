@@ -32,7 +32,9 @@ func checkPrivateFields(list reflect.Type) error {
 		"awareness":  hasHealthScore(list),
 		"broadcasts": hasField[*memberlist.TransmitLimitedQueue](list, "broadcasts"),
 		"nodeLock":   hasField[sync.RWMutex](list, "nodeLock"),
+		"nodeMap":    hasNodeMap(list),
 		"nodes":      hasNodes(list),
+		"nodeTimers": hasMapByName(list, "nodeTimers"),
 		"tickerLock": hasField[sync.Mutex](list, "tickerLock"),
 		"tickers":    hasField[[]*time.Ticker](list, "tickers"),
 	} {
@@ -68,6 +70,18 @@ func hasNodes(list reflect.Type) bool {
 	status, _ := node.FieldByName("State")
 	hasOwnState := len(status.Index) == 1 && hasField[memberlist.NodeStateType](node, "State")
 	return hasOwnState && hasField[uint32](node, "Incarnation") && hasField[memberlist.Node](node, "Node")
+}
+
+// hasNodeMap reports whether memberlist has the elements of its slice of nodes in a map, too.
+func hasNodeMap(list reflect.Type) bool {
+	nodes, _ := list.FieldByName("nodes")
+	byName, _ := list.FieldByName("nodeMap")
+	return hasNodes(list) && hasMapByName(list, "nodeMap") && byName.Type.Elem() == nodes.Type.Elem()
+}
+
+func hasMapByName(list reflect.Type, name string) bool {
+	f, ok := list.FieldByName(name)
+	return ok && f.Type.Kind() == reflect.Map && f.Type.Key() == reflect.TypeFor[string]()
 }
 
 // hasField reports whether a struct has a field of this name with the type T.

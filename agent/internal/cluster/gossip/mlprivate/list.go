@@ -18,6 +18,8 @@ type List struct {
 	broadcasts *memberlist.TransmitLimitedQueue
 	nodeLock   *sync.RWMutex
 	nodes      reflect.Value // the field with the slice
+	nodeMap    reflect.Value // the same nodes by name
+	nodeTimers reflect.Value // the suspicions by name
 	tickerLock *sync.Mutex
 	tickers    *[]*time.Ticker
 }
@@ -65,6 +67,8 @@ func createList(config *memberlist.Config) (*List, error) {
 		broadcasts: *private[*memberlist.TransmitLimitedQueue](m, "broadcasts"),
 		nodeLock:   private[sync.RWMutex](m, "nodeLock"),
 		nodes:      privateValue(m, "nodes"),
+		nodeMap:    privateValue(m, "nodeMap"),
+		nodeTimers: privateValue(m, "nodeTimers"),
 		tickerLock: private[sync.Mutex](m, "tickerLock"),
 		tickers:    private[[]*time.Ticker](m, "tickers"),
 	}, nil

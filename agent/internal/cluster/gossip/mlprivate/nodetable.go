@@ -59,6 +59,25 @@ func (l *List) Incarnation(member string) (incarnation uint32, ok bool) {
 	return incarnation, ok
 }
 
+// Suspects returns the names of the suspected members, in any order. Its cost does not grow with the
+// size of the cluster.
+func (l *List) Suspects() (names []string) {
+	l.nodeLock.RLock()
+	defer l.nodeLock.RUnlock()
+	for _, name := range l.nodeTimers.MapKeys() {
+		names = append(names, name.String())
+	}
+	return names
+}
+
+// HasFailed reports whether memberlist lists a member as failed.
+func (l *List) HasFailed(member string) bool {
+	l.nodeLock.RLock()
+	defer l.nodeLock.RUnlock()
+	node := l.nodeMap.MapIndex(reflect.ValueOf(member))
+	return node.IsValid() && memberlist.NodeStateType(node.Elem().FieldByName("State").Int()) == memberlist.StateDead
+}
+
 // IncarnationCache keeps the sum of the incarnation numbers until memberlist reports an alive
 // message or a lost member. It does so with its lock held. A suspicion can also raise a number, but
 // one of these two follows it.
