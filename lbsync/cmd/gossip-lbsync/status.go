@@ -172,6 +172,9 @@ func writeServiceStatus(b *strings.Builder, svc reconcile.ServiceStatus, configP
 		if srv.Backup {
 			b.WriteString(" backup")
 		}
+		if srv.Bypassed {
+			b.WriteString(" bypassed: it does not answer")
+		}
 		b.WriteByte('\n')
 	}
 

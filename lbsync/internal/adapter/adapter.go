@@ -126,6 +126,9 @@ type Part struct {
 	Unhealthy bool
 	// Others adds the health and the counters of all other pools. Their sessions may be too few.
 	Others bool
+	// SkipIdle lets Others reuse the last read of a pool that has had no request since then.
+	// It requires Unhealthy.
+	SkipIdle bool
 }
 
 // Cause is passed to checks and commands in their environment.

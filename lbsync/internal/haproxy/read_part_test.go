@@ -149,3 +149,45 @@ func TestEachChangeOfItsDefinitionReadsABackend(t *testing.T) {
 		t.Errorf("afterwards, it has %+v; skipped are %v", got.Servers, got.Skipped)
 	}
 }
+
+// Rates, error shares and metrics come from these reads, so only a backend without requests may be
+// left out.
+func TestProbeSkipsOnlyIdleBackends(t *testing.T) {
+	t.Parallel()
+	app := listen(t, "a", "127.0.0.1:0")
+	r := rigInSync(t, pools(app.server()))
+	probe := func() (read bool, server adapter.ActualServer) {
+		t.Helper()
+		actual, err := r.a.ReadPart(t.Context(), adapter.Part{Unhealthy: true, Others: true, SkipIdle: true})
+		if err != nil || actual.Skipped["web"] {
+			t.Fatalf("skipped are %v, and the error is %v", actual.Skipped, err)
+		}
+		return actual.Detail.(reading).backends["web"] != skip, actual.Servers[0]
+	}
+
+	if read, _ := probe(); !read {
+		t.Error("the first probe has read nothing")
+	}
+	if read, _ := probe(); read {
+		t.Error("an idle backend was read")
+	}
+
+	for n := range int64(2) {
+		r.get()
+		if read, s := probe(); !read || s.Counters.Assigned != n+1 {
+			t.Errorf("after request %d, read is %t, and the counters are %+v", n+1, read, s.Counters)
+		}
+	}
+	r.eventually("the backend is still read after its last request", func() bool {
+		read, s := probe()
+		return !read && s.Counters.Answered == 2
+	})
+
+	r.slow(time.Minute)
+	r.eventually("the session has not begun", func() bool { return app.requests.Load() > 2 })
+	for range 2 {
+		if read, s := probe(); !read || s.InFlight != 1 {
+			t.Errorf("during a request, read is %t, with %d sessions", read, s.InFlight)
+		}
+	}
+}

@@ -87,6 +87,7 @@ func writeNamedServers(b *bytes.Buffer, be config.Backend, set pool.Service) {
 	servers := slices.Clone(set.Servers)
 	slices.SortStableFunc(servers, func(a, b pool.Server) int { return cmp.Compare(a.Level, b.Level) })
 	for _, s := range servers {
+		s.Weight = weightOf(set, s)
 		writeServer(b, be, withCookie, s.Name, s.ID, s)
 		b.WriteByte('\n')
 	}
@@ -100,6 +101,7 @@ func writeSlots(b *bytes.Buffer, be config.Backend, set pool.Service, slots *slo
 	for i, member := range slots.holders() {
 		id := uint32(i + 1) // at most some thousands
 		if s, ok := set.Server(member); ok {
+			s.Weight = weightOf(set, s)
 			writeServer(b, be, withCookie, slotName(i+1), id, s)
 			fmt.Fprintf(b, " # %s\n", s.Name)
 		} else {
@@ -107,6 +109,14 @@ func writeSlots(b *bytes.Buffer, be config.Backend, set pool.Service, slots *slo
 			b.WriteString(" disabled\n")
 		}
 	}
+}
+
+// weightOf returns the weight of a server in HAProxy. With 0, its sessions and sticky clients stay.
+func weightOf(set pool.Service, s pool.Server) uint16 {
+	if s.Draining() || set.Bypasses(s.Name) {
+		return 0
+	}
+	return s.Weight
 }
 
 // SlowConnect is the shortest timeout for a TLS handshake, or a connection to another site.
@@ -146,11 +156,7 @@ func quote(text string) string {
 // writeServer writes a server line without its newline. With withCookie, the name of the server is
 // also the value of its persistence cookie.
 func writeServer(b *bytes.Buffer, be config.Backend, withCookie bool, name string, id uint32, s pool.Server) {
-	weight := s.Weight
-	if s.Draining() {
-		weight = 0 // existing sessions continue
-	}
-	fmt.Fprintf(b, "    server %s %s id %d weight %d", name, s.HostPort(), id, weight)
+	fmt.Fprintf(b, "    server %s %s id %d weight %d", name, s.HostPort(), id, s.Weight)
 	if be.Options != "" {
 		b.WriteString(" " + be.Options)
 	}

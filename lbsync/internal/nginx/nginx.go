@@ -33,7 +33,7 @@ func Render(upstreams []config.Upstream, pools adapter.Pools) []byte {
 				b.WriteString(" " + up.Options)
 			}
 			switch {
-			case s.Draining(): // nginx has no other way to stop new connections
+			case s.Draining(), set.Bypasses(s.Name): // nginx has no other way to stop new connections
 				b.WriteString(" down")
 			case s.Level > 1: // nginx has only one level of backups
 				b.WriteString(" down")

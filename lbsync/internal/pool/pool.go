@@ -128,6 +128,9 @@ type Service struct {
 	DrainTimeout time.Duration `json:"-"`
 	// Fenced are the addresses whose sessions of TCP and gRPC are closed, such as former primaries.
 	Fenced []netip.AddrPort `json:"-"`
+	// Bypassed are the sorted names of servers that do not answer while their members are suspected.
+	// They get no new clients, but keep their state and their sessions.
+	Bypassed []string `json:"-"`
 	// HoldReason is why removals are held; empty if they are not.
 	HoldReason string `json:"hold_reason,omitempty"`
 }
@@ -138,7 +141,13 @@ func (s Service) Equal(o Service) bool {
 	if !sameSettings || s.HoldReason != o.HoldReason || !slices.Equal(s.Fenced, o.Fenced) {
 		return false
 	}
-	return slices.EqualFunc(s.Servers, o.Servers, Server.Equal)
+	return slices.Equal(s.Bypassed, o.Bypassed) && slices.EqualFunc(s.Servers, o.Servers, Server.Equal)
+}
+
+// Bypasses reports whether a server is one of Bypassed.
+func (s Service) Bypasses(server string) bool {
+	_, found := slices.BinarySearch(s.Bypassed, server)
+	return found
 }
 
 // Steady reports whether no decision waits for a report of a load balancer: each server is active,

@@ -13,7 +13,7 @@ import (
 
 const (
 	// serversPerProbe is how many servers the probes read on average. With more, only some probes
-	// read the services that are steady and healthy.
+	// read the services that are steady and healthy, and only those that have had requests.
 	serversPerProbe = 1000
 	// maxProbes limits the probes from one such read to the next. The recent requests of package
 	// requests need a read within 15 s.

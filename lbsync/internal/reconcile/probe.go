@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/netip"
 	"slices"
 	"sync"
 	"time"
@@ -32,6 +33,11 @@ func probePort(ctx context.Context, addr string) error {
 	}
 	_ = conn.Close()
 	return nil
+}
+
+// answers reports whether an attempt to connect gives no reason to take the host for silent.
+func answers(ctx context.Context, addr netip.AddrPort) bool {
+	return !unanswered(probePort(ctx, addr.String()))
 }
 
 // probeEach connects to the servers, and returns the results in their order.

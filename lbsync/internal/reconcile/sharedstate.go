@@ -145,6 +145,9 @@ func (b *sharedState) watch(t Updater) (desiredState, <-chan struct{}) {
 		if !ok {
 			o.waits = "the servers of service " + name + " are not known yet"
 		}
+		if len(e.set.Bypassed) > 0 && !t.Config().CanBypass(name) {
+			e.set.Bypassed = nil
+		}
 		o.sets[name] = e
 	}
 	return o, b.changed

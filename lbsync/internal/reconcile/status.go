@@ -59,6 +59,8 @@ type InstanceStatus struct {
 	Weight  uint16     `json:"weight"`
 	Backup  bool       `json:"backup,omitempty"`
 	Site    string     `json:"site,omitempty"`
+	// Bypassed means that it gets no new clients, because its member and its port do not answer.
+	Bypassed bool `json:"bypassed,omitempty"`
 }
 
 // TargetStatus is the status of a target.
@@ -205,6 +207,7 @@ func (l *Loop) Status() Status {
 // holds mu.
 func (l *Loop) serviceStatus(name string) ServiceStatus {
 	out := ServiceStatus{Name: name, Servers: []InstanceStatus{}, Held: []desired.Reason{}, Refused: []desired.Reason{}}
+	st := l.decider.Status(name)
 	for _, i := range l.decider.Kept(name).Instances {
 		if i.State != instance.Out {
 			out.Servers = append(out.Servers, InstanceStatus{
@@ -215,11 +218,12 @@ func (l *Loop) serviceStatus(name string) ServiceStatus {
 				Weight:  i.Server.Weight,
 				Backup:  i.Server.Backup,
 				Site:    i.Server.Site,
+
+				Bypassed: st.Service.Bypasses(i.Server.Name),
 			})
 		}
 	}
 
-	st := l.decider.Status(name)
 	out.Waiting = st.Waiting
 	out.HeldSet = st.HeldSet
 	out.Due = st.Due

@@ -86,6 +86,7 @@ func New(cfg *config.Config, log *slog.Logger) *Watcher {
 		External: true,
 		Failover: Failovers(cfg),
 		AllSites: AllSites(cfg),
+		Suspects: true,
 		Resync:   cfg.Source.Resync,
 		Rest:     rest,
 		Logger:   log,

@@ -295,18 +295,29 @@ func ParseStat(reply string) ([]ServerStat, error) {
 	return all, nil
 }
 
-// ParseUsable parses the reply to ShowBackends. It returns for each backend how many servers can take
-// new requests, including backups.
-func ParseUsable(reply string) (map[string]int, error) {
+// BackendStat is a row of `show stat` for a backend.
+type BackendStat struct {
+	Usable int // servers that can take new requests, including backups
+	// Sessions counts the requests or connections that have begun, and Open those that have not ended.
+	Sessions int64
+	Open     int
+}
+
+// ParseBackends parses the reply to ShowBackends, and returns the rows by the name of their backend.
+func ParseBackends(reply string) (map[string]BackendStat, error) {
 	table, err := parseTable("show stat", reply, splitCSV, "pxname", "act", "bck")
 	if err != nil {
 		return nil, err
 	}
-	usable := map[string]int{}
+	backends := map[string]BackendStat{}
 	for r := range table {
-		usable[r.get("pxname")] = r.number("act") + r.number("bck")
+		backends[r.get("pxname")] = BackendStat{
+			Usable:   r.number("act") + r.number("bck"),
+			Sessions: r.counter("stot"),
+			Open:     r.number("scur"),
+		}
 	}
-	return usable, nil
+	return backends, nil
 }
 
 // lastCheck returns the result of the last check. HAProxy writes a star before it while a check

@@ -1,0 +1,123 @@
+package decide
+
+import (
+	"maps"
+	"net/netip"
+	"slices"
+
+	"github.com/gossip/gossip/lbsync/internal/desired"
+	"github.com/gossip/gossip/lbsync/internal/instance"
+)
+
+// This file decides which servers are bypassed. The cluster suspects a host that has lost power after
+// a second, but its servers are removed four seconds later, and each new connection waits meanwhile.
+// So a server gets no new clients while its member is suspected and its port is silent, too.
+//
+// A bypass changes no instance. It is no drain, starts no probation, and spends nothing of max_removal.
+
+// testedPeers is the number of other servers in a PortTest. One of them may have failed, too.
+const testedPeers = 2
+
+// PortTest asks whether the server of a suspected member is silent.
+type PortTest struct {
+	Addr netip.AddrPort
+	// Peers are other servers of its service. Their answers show how long a connection takes now, and
+	// that this host is not the cause.
+	Peers []netip.AddrPort
+}
+
+// suspects reports whether the cluster suspects a member.
+func (v View) suspects(member string) bool {
+	_, found := slices.BinarySearch(v.Suspects, member)
+	return found
+}
+
+// hasSuspect reports whether the member of a server that could be bypassed is suspected.
+func (s *service) hasSuspect(view View) bool {
+	if !s.cfg.Bypass || len(view.Suspects) == 0 {
+		return false
+	}
+	for _, i := range s.instances {
+		if view.suspects(i.Server.Member) {
+			return true
+		}
+	}
+	return false
+}
+
+// mayBypass is false while no server may lose its traffic, and for a database with a primary.
+func (s *service) mayBypass(view View) bool {
+	hasPrimary := s.roles.Primary.Name != "" || len(s.roles.Former) > 0
+	frozen := view.Distrust != "" || view.Overrides[s.cfg.Name].Hold != ""
+	return s.cfg.Bypass && !hasPrimary && !frozen
+}
+
+// priorityGroup has the servers of one level that matter for a bypass.
+type priorityGroup struct {
+	suspected []string
+	silent    []string         // those of suspected whose ports do not answer
+	serving   int              // servers that are not silent, and can take more clients
+	peers     []netip.AddrPort // of some serving ones that are not suspected
+}
+
+// followSuspects updates the suspected and the bypassed servers, after the moves of a step are made.
+// It returns the tests that the next step needs.
+func (s *service) followSuspects(view View, want desired.Result) (tests []PortTest) {
+	earlier := s.suspected
+	s.suspected = nil
+	s.bypassed = nil
+	if !s.mayBypass(view) || (len(earlier) == 0 && !s.hasSuspect(view)) {
+		return nil
+	}
+
+	for _, group := range s.priorityGroups(view, want, earlier) {
+		s.suspected = append(s.suspected, group.suspected...)
+		// Each remaining server gets at most twice its share.
+		if len(group.silent) <= group.serving {
+			s.bypassed = append(s.bypassed, group.silent...)
+		}
+		for _, name := range group.suspected {
+			tests = append(tests, PortTest{Addr: addressOf(s.instances[name].Server), Peers: group.peers})
+		}
+	}
+
+	slices.Sort(s.suspected)
+	slices.Sort(s.bypassed)
+	return tests
+}
+
+// priorityGroups sorts the local servers with traffic into groups, by their level. earlier are the
+// suspected servers of the last step. These stay so when their member fails, unless the agent holds it.
+func (s *service) priorityGroups(view View, want desired.Result, earlier []string) []priorityGroup {
+	facts := view.Facts[s.cfg.Name]
+	var groups []priorityGroup
+	for _, name := range slices.Sorted(maps.Keys(s.instances)) {
+		i := s.instances[name]
+		if !i.Traffic() || i.Server.Site != "" {
+			continue
+		}
+		for len(groups) <= i.Server.Level {
+			groups = append(groups, priorityGroup{})
+		}
+		group := &groups[i.Server.Level]
+
+		srv, _ := want.Server(name)
+		failedSince := slices.Contains(earlier, name) && i.Ask == instance.Failed && !srv.Held()
+		suspected := view.suspects(i.Server.Member) || failedSince
+		if suspected {
+			group.suspected = append(group.suspected, name)
+		}
+
+		works := i.Ask == instance.Wants && want.MemberAlive(i.Server.Member) && facts.serves(name, i.State)
+		switch {
+		case suspected && view.Unanswered[addressOf(i.Server)]:
+			group.silent = append(group.silent, name)
+		case works:
+			group.serving++
+			if !suspected && len(group.peers) < testedPeers {
+				group.peers = append(group.peers, addressOf(i.Server))
+			}
+		}
+	}
+	return groups
+}
