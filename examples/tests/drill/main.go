@@ -76,7 +76,8 @@ func main() {
 	flag.StringVar(&o.procedure, "procedure", "",
 		"run only this procedure, or those that match patterns such as 'loss-*,site-*': "+
 			strings.Join(procedureNames(""), ", ")+
-			"; or compare with fixed addresses: twin:all, twin:load, twin:commands, twin:pairs, twin:FAULT[+FAULT][@ROW]")
+			"; or compare with fixed addresses: twin:all, twin:load, twin:suspicions, twin:commands, "+
+			"twin:pairs, twin:FAULT[+FAULT][@ROW]")
 	flag.Uint64Var(&o.seed, "seed", 0, "first seed; without -count and -time, the only one (default: from the clock)")
 	flag.IntVar(&o.count, "count", 0, "number of new drills")
 	flag.DurationVar(&o.duration, "time", 0, "start new drills for this time (default 10m without -seed, -count and -fixed)")

@@ -36,6 +36,8 @@ type twin struct {
 	crowded  atomic.Bool              // a crowd of users replaces the steady requests
 
 	nameServer string // the address that clients ask, on their own host
+	// syncEdits changes the file that gossip-lbsync init has written; nil if it stays as it is.
+	syncEdits *strings.Replacer
 
 	mu     sync.Mutex       // guards the fields below, and the pairs of the routes
 	work   time.Duration    // how long a server works on each new HTTP request

@@ -40,7 +40,7 @@ func faultNames(list []fault) (names []string) {
 }
 
 func allFaults() []fault {
-	return slices.Concat(longFaults, advantages, loadFaults, longCommands, shortCommands, shortFaults)
+	return slices.Concat(longFaults, advantages, loadFaults, suspicions, longCommands, shortCommands, shortFaults)
 }
 
 // parseTwinCase parses twin:FAULT[+FAULT][@ROW[+ROW]...]. Without rows, the case has those of the
@@ -52,7 +52,7 @@ func parseTwinCase(procedure string) (c twinCase, err error) {
 	for name := range strings.SplitSeq(names, "+") {
 		i := slices.Index(faultNames(all), name)
 		if i < 0 {
-			return c, fmt.Errorf("unknown fault %q; use all, load, commands, pairs, or one of %s", name, faultNames(all))
+			return c, fmt.Errorf("unknown fault %q; use all, load, suspicions, commands, pairs, or one of %s", name, faultNames(all))
 		}
 		c.faults = append(c.faults, all[i])
 		if all[i].rows != nil {
@@ -77,9 +77,10 @@ func parseTwinCase(procedure string) (c twinCase, err error) {
 // short faults and commands, one for each seed.
 func twinSpecs(procedure string, seed uint64, count int) (specs []spec) {
 	groups := map[string][]string{
-		"all":      slices.Concat(faultNames(allFaults()), commandsDuringFaults),
-		"load":     faultNames(loadFaults),
-		"commands": slices.Concat(faultNames(longCommands), faultNames(shortCommands), commandsDuringFaults),
+		"all":        slices.Concat(faultNames(allFaults()), commandsDuringFaults),
+		"load":       faultNames(loadFaults),
+		"suspicions": faultNames(suspicions),
+		"commands":   slices.Concat(faultNames(longCommands), faultNames(shortCommands), commandsDuringFaults),
 	}
 	short := faultNames(slices.Concat(shortFaults, shortCommands))
 

@@ -109,7 +109,7 @@ var longFaults = withDefaultRows(basicRows, []fault{
 		prepare: forgetEarly,
 	},
 	{name: "agents-kill-dns-serve", on: allHosts, begin: cause(agentKilled), prepare: useDNSServe, rows: static.Rows},
-	{name: "update-long-post", on: oneHost, begin: updateDuringPosts, rows: []static.Row{static.HAProxy, static.Nginx}},
+	{name: "update-long-post", on: oneHost, begin: updateDuringPosts, rows: proxyRows},
 })
 
 func withDefaultRows(rows []static.Row, faults []fault) []fault {

@@ -237,6 +237,9 @@ func (t *twin) startProxies() {
 	for _, r := range plan.rings {
 		t.write("edge/lbsync.hcl", t.read(file)+t.ringTarget(r))
 	}
+	if t.syncEdits != nil {
+		t.write("edge/lbsync.hcl", t.syncEdits.Replace(t.read(file)))
+	}
 	t.startSync()
 	t.awaitSync()
 

@@ -137,11 +137,11 @@ func TestFull(t *testing.T) {
 				AddressTag: "lb_addr", PortTag: "http_port", Port: 8080, WeightTag: "weight", DrainTags: map[string]string{"lb": "drain"}, AllowLoopback: true},
 				Wait:  config.Wait{Add: time.Second, Fail: 2 * time.Second, Max: 9 * time.Second},
 				Guard: config.Guard{AllowEmpty: true, MinServers: 2, MaxRemoval: 0.34, Window: 30 * time.Second, FailedGrace: 10 * time.Second},
-				Drain: config.Drain{Timeout: 30 * time.Second}, TCP: true, Bypass: true},
+				Drain: config.Drain{Timeout: 30 * time.Second}, TCP: true},
 			{Name: "db", Spec: desired.Spec{Name: "db", Published: "db", Filter: desired.Filter{Tags: []string{"v2"}}},
 				Wait:  config.Wait{Add: 300 * time.Millisecond, Leave: 50 * time.Millisecond, Fail: time.Second, Max: 5 * time.Second},
 				Guard: config.Guard{MinServers: 1, ObeyDrains: true, MaxRemoval: 0.5, Window: time.Minute, FailedGrace: 10 * time.Second},
-				Drain: config.Drain{Timeout: 30 * time.Second}},
+				Drain: config.Drain{Timeout: 30 * time.Second}, Bypass: true},
 		},
 		Targets: []config.Target{
 			{Kind: "haproxy", Name: "edge", Services: []string{"web"},

@@ -87,7 +87,9 @@ func (s *service) followSuspects(view View, want desired.Result) (tests []PortTe
 }
 
 // priorityGroups sorts the local servers with traffic into groups, by their level. earlier are the
-// suspected servers of the last step. These stay so when their member fails, unless the agent holds it.
+// suspected servers of the last step. These stay so when their member fails, even if the agent holds
+// it: the agent holds each failed member for a moment. A lasting hold means that too few other
+// servers work, which ends the bypass anyway.
 func (s *service) priorityGroups(view View, want desired.Result, earlier []string) []priorityGroup {
 	facts := view.Facts[s.cfg.Name]
 	var groups []priorityGroup
@@ -101,8 +103,7 @@ func (s *service) priorityGroups(view View, want desired.Result, earlier []strin
 		}
 		group := &groups[i.Server.Level]
 
-		srv, _ := want.Server(name)
-		failedSince := slices.Contains(earlier, name) && i.Ask == instance.Failed && !srv.Held()
+		failedSince := i.Ask == instance.Failed && slices.Contains(earlier, name)
 		suspected := view.suspects(i.Server.Member) || failedSince
 		if suspected {
 			group.suspected = append(group.suspected, name)

@@ -59,8 +59,11 @@ func TestBypass(t *testing.T) {
 	backups := func(names string) func(*decide.View) {
 		return changeMembers(names, func(m *api.Member) {
 			m.Tags = nil
-			m.Registered = []service.Instance{{ID: "web", Name: "web", Port: 80, Weight: 100, Priority: 1}}
+			m.Registered = []service.Instance{{ID: "web", Name: "web", Port: 80, Weight: 100, Priority: 1, Status: service.Passing}}
 		})
+	}
+	held := func(names string) func(*decide.View) {
+		return changeMembers(names, func(m *api.Member) { m.Held = true })
 	}
 	othersDown := func(v *decide.View) {
 		down := instance.Fact{Present: true, Down: true, HealthKnown: true}
@@ -76,8 +79,13 @@ func TestBypass(t *testing.T) {
 		"an answer ends it, as with keep_while_up": {
 			lost, {members: "a=failed b c", tested: "a"},
 		},
-		"a hold by the agent ends it": {
-			lost, {members: "a=failed b c", silent: "a", change: changeMembers("a", func(m *api.Member) { m.Held = true })},
+		"it outlasts the hold with which each failure begins": {
+			lost,
+			{members: "a=failed b c", silent: "a", change: held("a"), tested: "a", bypassed: "a"},
+			{members: "a=failed b c", silent: "a", tested: "a", bypassed: "a"},
+		},
+		"a hold of the last instances ends it": {
+			lost, {members: "a=failed b=failed c=failed", silent: "a", change: held("a b c"), tested: "a"},
 		},
 		"an agent that reports no suspicion changes nothing": {{members: "a b c"}, {members: "a=failed b c", silent: "a"}},
 		"half of the servers": {

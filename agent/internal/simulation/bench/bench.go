@@ -45,7 +45,7 @@ const outageTest = "outage"
 var sections = []section{
 	{name: "idle", tests: []test{{"cost", (*bench).testIdle}}},
 	{name: "storm", tests: []test{{"small", (*bench).testSmallStorm}, {"large", (*bench).testLargeStorm}}},
-	{name: "power", tests: []test{{"cut", (*bench).testPowerLoss}}},
+	{name: "power", tests: []test{{"cut", (*bench).testPowerLoss}, {"cut-nginx", (*bench).testPowerLossNginx}}},
 	{
 		name: "events",
 		tests: []test{
@@ -124,6 +124,8 @@ var sections = []section{
 			{"small-versions", besideLastRelease((*bench).testSmallStorm)},
 			{"large-versions", besideLastRelease((*bench).testLargeStorm)},
 			{"spread-versions", besideLastRelease((*bench).testSpread)},
+			{"idle-versions", besideLastRelease((*bench).testIdle)},
+			{"sync-versions", besideLastRelease((*bench).testSync)},
 		},
 	},
 	{

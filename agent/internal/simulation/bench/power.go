@@ -20,7 +20,7 @@ import (
 	"time"
 )
 
-// The first hosts are the servers of Consul. The next has HAProxy, and the others a web server.
+// The first hosts are the servers of Consul. The next has the load balancer, and the others a web server.
 const edgeHost, webHosts = consulServers, 5
 
 const (
@@ -66,9 +66,27 @@ backend web
     server-template web 10 _web._tcp.service.consul resolvers consul resolve-opts allow-dup-ip resolve-prefer ipv4 check inter 2s downinter 200ms rise 1
 `
 
-// edge is HAProxy in front of the web servers of a cluster.
+// nginxEdgeConfig has one worker, and its files in the directory of the argument.
+const nginxEdgeConfig = `daemon off;
+user root;
+pid %[1]s/pid;
+error_log stderr crit;
+events { worker_connections 1000; }
+http {
+    access_log off;
+    client_body_temp_path %[1]s/body;
+    proxy_temp_path %[1]s/proxy;
+    include %[1]s/conf.d/*.conf;
+}
+`
+
+const harmedRequests = "requests that fail, or wait for over 0.5 s"
+
+// edge is a load balancer in front of the web servers of a cluster.
 type edge struct {
 	*webCluster
+	nginx    bool   // in place of HAProxy
+	files    string // the directory of the load balancer
 	balancer balancer
 	servers  map[int]*http.Server // by host
 	paused   sync.RWMutex         // while it is locked, no server answers
@@ -81,8 +99,21 @@ func (b *bench) testPowerLoss() error {
 	if haproxy == "" {
 		return nil
 	}
-
 	kinds := slices.Repeat(b.gossipAndConsul(agentKind{dns: true, http: true, hosts: true}), 2)
+	return b.measurePowerLosses(kinds, func(e *edge) error { return e.startHAProxy(haproxy) })
+}
+
+// testPowerLossNginx is testPowerLoss with nginx, for gossip alone.
+func (b *bench) testPowerLossNginx() error {
+	nginx := b.installed("nginx", "-v")
+	if nginx == "" {
+		return nil
+	}
+	kinds := slices.Repeat([]agentKind{b.gossip(agentKind{dns: true, http: true, hosts: true})}, 2)
+	return b.measurePowerLosses(kinds, func(e *edge) error { return e.startNginx(nginx) })
+}
+
+func (b *bench) measurePowerLosses(kinds []agentKind, startBalancer func(*edge) error) error {
 	return inParallel(kinds, b.withWeb(edgeHost+1+webHosts, func(c *webCluster) error {
 		e := &edge{webCluster: c, servers: map[int]*http.Server{}}
 		defer e.end()
@@ -90,7 +121,8 @@ func (b *bench) testPowerLoss() error {
 			func() error { return c.await("web", 0) },
 			func() error { return inTurn(c.all[edgeHost+1:], e.serve) },
 			func() error { return c.await("web", webHosts) },
-			func() error { return e.startHAProxy(haproxy) })
+			e.makeDirectory,
+			func() error { return startBalancer(e) })
 
 		for trial := 0; trial < b.set.trials && err == nil; trial++ {
 			err = e.losePower(edgeHost + 1 + trial%webHosts)
@@ -138,75 +170,125 @@ func (e *edge) end() {
 	}
 }
 
+func (e *edge) path(name string) string { return filepath.Join(e.files, name) }
+
+// makeDirectory creates the directory of the load balancer, with a file for gossip-lbsync.
+func (e *edge) makeDirectory() (err error) {
+	if e.files, err = os.MkdirTemp(e.dir, "lb"); err != nil {
+		return err
+	}
+	return errors.Join(
+		os.Mkdir(e.path("conf.d"), 0o700),
+		os.WriteFile(e.path("lbsync.hcl"), fmt.Appendf(nil, "state_dir = %q\n", e.path("state")), 0o600))
+}
+
+// program returns a command that finds the load balancer in its PATH.
+func (e *edge) program(proxy, path string, args ...string) *exec.Cmd {
+	cmd := exec.CommandContext(e.ctx, path, args...) //nolint:gosec // the programs that the user named
+	cmd.Env = append(os.Environ(), "PATH="+filepath.Dir(proxy)+":"+os.Getenv("PATH"))
+	return cmd
+}
+
+// keepRunning runs a program on the edge host, until the balancer stops.
+func (e *edge) keepRunning(cmd *exec.Cmd) error {
+	err := e.startOn(edgeHost, cmd)
+	if err == nil {
+		e.balancer.processes = append(e.balancer.processes, cmd)
+	}
+	return err
+}
+
 // startHAProxy starts HAProxy on the edge host. For Consul, its configuration has the frontend and
-// the backend from the start. For gossip, 'gossip-lbsync init' adds them, and 'gossip-lbsync run'
-// follows.
+// the backend from the start.
 func (e *edge) startHAProxy(haproxy string) error {
-	dir, err1 := os.MkdirTemp(e.dir, "lb")
-	lbsync, err2 := e.lbsync()
-	if err := errors.Join(err1, err2); err != nil {
-		return err
-	}
-
-	path := func(name string) string { return filepath.Join(dir, name) }
-	command := func(program string, args ...string) *exec.Cmd {
-		cmd := exec.CommandContext(e.ctx, program, args...) //nolint:gosec // the programs that the user named
-		cmd.Env = append(os.Environ(), "PATH="+filepath.Dir(haproxy)+":"+os.Getenv("PATH"))
-		return cmd
-	}
-	// start runs a program in the background, until the balancer stops.
-	start := func(program string, args ...string) error {
-		cmd := command(program, args...)
-		err := e.startOn(edgeHost, cmd)
-		if err == nil {
-			e.balancer.processes = append(e.balancer.processes, cmd)
-		}
-		return err
-	}
-
-	e.balancer.socket = path("admin")
+	e.balancer.socket = e.path("admin")
 	config := fmt.Sprintf(edgeConfig, e.balancer.socket)
 	if e.kind.label == consul {
 		config += consulBackend
 	}
-	filesErr := errors.Join(
-		os.Mkdir(path("conf.d"), 0o700),
-		os.WriteFile(path("haproxy.cfg"), []byte(config), 0o600),
-		os.WriteFile(path("lbsync.hcl"), fmt.Appendf(nil, "state_dir = %q\n", path("state")), 0o600),
-	)
-	startErr := start(haproxy, "-W", "-S", path("master"), "-p", path("pid"),
-		"-f", path("haproxy.cfg"), "-f", path("conf.d"))
-	answerErr := e.awaitServers(0, webHosts) // any number of servers: HAProxy only has to answer
-	if err := errors.Join(filesErr, startErr, answerErr); err != nil {
+	cmd := e.program(haproxy, haproxy, "-W", "-S", e.path("master"), "-p", e.path("pid"),
+		"-f", e.path("haproxy.cfg"), "-f", e.path("conf.d"))
+	err := untilError(
+		func() error { return os.WriteFile(e.path("haproxy.cfg"), []byte(config), 0o600) },
+		func() error { return e.keepRunning(cmd) },
+		func() error { return e.awaitServers(0, webHosts) }) // any number: HAProxy only has to answer
+	if err != nil || e.kind.label == consul {
 		return err
 	}
-	if e.kind.label == consul {
-		return nil
-	}
+	return e.startSync(haproxy)
+}
 
-	setUp := command(lbsync, "init", "haproxy", "-service=web", "-listen=:80",
-		"-pid-file="+path("pid"), "-config="+path("lbsync.hcl"))
+// startNginx starts nginx on the edge host.
+func (e *edge) startNginx(nginx string) error {
+	e.nginx = true
+	return untilError(
+		func() error {
+			return os.WriteFile(e.path("nginx.conf"), fmt.Appendf(nil, nginxEdgeConfig, e.files), 0o600)
+		},
+		func() error { return e.keepRunning(e.program(nginx, nginx, "-p", e.files, "-c", e.path("nginx.conf"))) },
+		func() error { return e.awaitServers(0, webHosts) },
+		func() error { return e.startSync(nginx) })
+}
+
+// startSync lets 'gossip-lbsync init' add the service to a load balancer, and starts 'gossip-lbsync run'.
+func (e *edge) startSync(proxy string) error {
+	lbsync, err := e.lbsync()
+	if err != nil {
+		return err
+	}
+	config := "-config=" + e.path("lbsync.hcl")
+	setUp := e.program(proxy, lbsync, "init", filepath.Base(proxy), "-service=web", "-listen=:80",
+		"-pid-file="+e.path("pid"), config)
 	if out, err := e.output(edgeHost, setUp); err != nil {
 		return fmt.Errorf("gossip-lbsync init: %w: %s", err, out)
 	}
-	return start(lbsync, "run", "-config="+path("lbsync.hcl"))
+	return e.keepRunning(e.program(proxy, lbsync, "run", config))
 }
 
-// awaitServers waits until HAProxy answers, and the number of servers that get requests is as wanted.
+// countServers returns how many servers the load balancer has, and how many of them get requests.
+// It fails if the load balancer does not run.
+func (e *edge) countServers() (listed, used int, err error) {
+	if !e.nginx {
+		text, err := e.balancer.ask(e.ctx, "show stat -1 4 -1") // 4: servers
+		used = strings.Count(text, ",UP")
+		return used + strings.Count(text, ",DRAIN"), used, err
+	}
+
+	if _, err := os.Stat(e.path("pid")); err != nil {
+		return 0, 0, err
+	}
+	files, err := filepath.Glob(e.path("conf.d/*.conf"))
+	for _, file := range files {
+		text, _ := os.ReadFile(file) //nolint:gosec // of this benchmark
+		listed += strings.Count(string(text), " weight=")
+		used += strings.Count(string(text), " weight=") - strings.Count(string(text), " down;")
+	}
+	return listed, used, err
+}
+
+// awaitServers waits until the load balancer runs, and has the wanted number of servers. None of
+// them may be bypassed.
 func (e *edge) awaitServers(least, most int) error {
 	for began := time.Now(); ; e.sleep(100 * time.Millisecond) {
-		text, err := e.balancer.ask(e.ctx, "show stat -1 4 -1") // 4: servers
-		up := strings.Count(text, ",UP")
-		if err == nil && up >= least && up <= most {
+		listed, used, err := e.countServers()
+		if err == nil && used == listed && used >= least && used <= most {
 			return nil
 		}
 		if time.Since(began) > stepTimeout || e.ctx.Err() != nil {
-			return errors.Join(err, fmt.Errorf("HAProxy does not have %d servers: %s", most, text))
+			return errors.Join(err, fmt.Errorf("the load balancer uses %d of %d servers, not %d", used, listed, most))
 		}
 	}
 }
 
-// newHTTPClient returns a client on the host of HAProxy.
+// addRow adds a value, in a row of its own for nginx.
+func (e *edge) addRow(what, unit string, goal target, value float64) {
+	if e.nginx {
+		what = "nginx: " + what
+	}
+	e.add(what, unit, goal, value)
+}
+
+// newHTTPClient returns a client on the host of the load balancer.
 func (e *edge) newHTTPClient() *http.Client {
 	return &http.Client{
 		Timeout: clientTimeout,
@@ -234,13 +316,14 @@ func (e *edge) pauseServers() error {
 	e.paused.Unlock()
 	e.sleep(serverPause)
 	p.stop()
-	e.add("requests that fail if all servers pause for 3 s", "", atMost(0), float64(harmOf(p.answers[0], began).failed))
+	failed := harmOf(p.answers[0], began).failed
+	e.addRow("requests that fail if all servers pause for 3 s", "", atMost(0), float64(failed))
 	return nil
 }
 
 // losePower is one trial. While clients send requests, host i stops sending packets. losePower adds
-// rows for what the clients notice until HAProxy has removed the host, and then brings the host
-// back.
+// rows for what the clients notice until the load balancer has removed the host, and then brings
+// the host back.
 func (e *edge) losePower(i int) error {
 	if err := e.awaitServers(webHosts, webHosts); err != nil {
 		return err
@@ -268,11 +351,17 @@ func (e *edge) losePower(i int) error {
 		return fmt.Errorf("%s got no request before its loss", agentName(i))
 	}
 	h := harmOf(answers, began)
-	e.add("requests that fail, or wait for over 0.5 s", "", noTarget, float64(h.slow+h.failed))
-	e.add("of these, those that fail", "", noTarget, float64(h.failed))
-	e.add("sum of the waiting of all requests", "s", noTarget, h.waited.Seconds())
-	e.add("from the loss until the last delayed request is sent", "s", relative(0.8, consul), h.lasts.Seconds())
-	e.add("longest wait for an answer", "s", noTarget, h.longest.Seconds())
+	share := 1.0 / 4
+	lastsGoal := relative(0.8, consul)
+	if e.nginx {
+		share = 1.0 / 3
+		lastsGoal = noTarget
+	}
+	e.addRow(harmedRequests, "", relative(share, consul).inRow(harmedRequests), float64(h.slow+h.failed))
+	e.addRow("of these, those that fail", "", noTarget, float64(h.failed))
+	e.addRow("sum of the waiting of all requests", "s", noTarget, h.waited.Seconds())
+	e.addRow("from the loss until the last delayed request is sent", "s", lastsGoal, h.lasts.Seconds())
+	e.addRow("longest wait for an answer", "s", noTarget, h.longest.Seconds())
 
 	e.net.Isolate(-1) // ends the isolation
 	return errors.Join(e.listen(i), e.restart(i, 0))

@@ -3,6 +3,7 @@
 package bench
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -32,6 +33,7 @@ type target struct {
 	set  bool
 	most float64
 	of   string // most is relative to the median of this program
+	in   string // the row with that median; empty for the same row
 }
 
 var noTarget target
@@ -39,6 +41,15 @@ var noTarget target
 func atMost(v float64) target { return target{set: true, most: v} }
 
 func relative(v float64, peer string) target { return target{set: true, most: v, of: peer} }
+
+// inRow returns the target with the peer's median of another row.
+func (t target) inRow(what string) target {
+	t.in = what
+	return t
+}
+
+// peerCell returns the cell with which a row is compared.
+func (r row) peerCell() cell { return cell{cmp.Or(r.target.in, r.what), r.target.of} }
 
 // put adds values to a cell.
 func (t *table) put(program, what, unit string, goal target, values ...float64) {
@@ -125,7 +136,7 @@ func (t *table) markdown(extraTitle string, extraCell func(row) string) string {
 // ratio compares gossip with the peer of a row's target.
 func (t *table) ratio(r row) string {
 	own := t.values[cell{r.what, gossip}]
-	peer := t.values[cell{r.what, r.target.of}]
+	peer := t.values[r.peerCell()]
 	if len(own) == 0 || len(peer) == 0 || median(peer) == 0 {
 		return ""
 	}
@@ -154,7 +165,7 @@ func (t *table) verdict(r row) string {
 	own := t.values[cell{r.what, gossip}]
 	peer := []float64{1} // the divisor for an absolute target
 	if isRelative {
-		peer = t.values[cell{r.what, r.target.of}]
+		peer = t.values[r.peerCell()]
 	}
 
 	if len(own) == 0 || len(peer) == 0 {

@@ -1,0 +1,95 @@
+package reconcile_test
+
+import (
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/gossip/gossip/agent/client"
+	"github.com/gossip/gossip/lbsync/internal/lbtest"
+)
+
+// silentPort returns a listener whose queue is full, so that it answers no packet until it accepts.
+func silentPort(t *testing.T) net.Listener {
+	t.Helper()
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = listener.Close() })
+	raw, err := listener.(*net.TCPListener).SyscallConn()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := raw.Control(func(fd uintptr) { _ = syscall.Listen(int(fd), 0) }); err != nil {
+		t.Fatal(err)
+	}
+
+	conn, err := net.Dial("tcp", listener.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = conn.Close() })
+	return listener
+}
+
+// One service is in two targets. Only the one that can bypass a server without harm may do so.
+func TestBypassReachesOnlySuitableTargets(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	silent := silentPort(t)
+	src := newSource()
+	// A refusal is an answer, so the peers need no listener.
+	src.members(member("a", silent.Addr().String(), "alive"), member("b", "127.0.0.1:1", "alive"), member("c", "127.0.0.1:2", "alive"))
+
+	const target = `
+target "nginx" %[1]q {
+  precheck = "none"
+  file {
+    dest            = "%[1]s.conf"
+    check_installed = []
+  }
+  reload { command = ["true"] }
+  upstream "web" {
+    service = "web"
+    method  = %[2]q
+  }
+}`
+	_, loop := runLoop(t, src, dir, `
+state_dir = "state"
+source "gossip" {}
+service "web" {
+  endpoint { allow_loopback = true }
+}`+fmt.Sprintf(target, "plain", "least_conn")+fmt.Sprintf(target, "hashed", "ip_hash"))
+
+	read := func(name string) string {
+		text, _ := os.ReadFile(filepath.Join(dir, name+".conf"))
+		return string(text)
+	}
+	await := func(what, line string) {
+		t.Helper()
+		lbtest.Eventually(t, func() error {
+			if text := read("plain"); !strings.Contains(text, line) || read("hashed") == "" {
+				return fmt.Errorf("waiting for %s, with the file\n%s", what, text)
+			}
+			return nil
+		})
+	}
+	await("the first file", "weight=100; # a")
+
+	src.set(func(v *client.View) { v.Suspects = []string{"a"} })
+	await("the bypass", "weight=100 down; # a")
+	if server := loop.Status().Services[0].Servers[0]; !server.Bypassed {
+		t.Errorf("the status has %+v", server)
+	}
+	if text := read("hashed"); strings.Contains(text, "down") || !strings.Contains(text, "# a") {
+		t.Errorf("the upstream with a hash is\n%s", text)
+	}
+
+	_ = silent.Close()
+	await("the end of the bypass", "weight=100; # a")
+}
