@@ -45,11 +45,11 @@ func (s *service) hasSuspect(view View) bool {
 	return false
 }
 
-// mayBypass is false while no server may lose its traffic, and for a database with a primary.
+// mayBypass is false while an operator holds the service, and for a database with a primary. It does
+// not require a trusted list of members, because the test of the port is the evidence.
 func (s *service) mayBypass(view View) bool {
 	hasPrimary := s.roles.Primary.Name != "" || len(s.roles.Former) > 0
-	frozen := view.Distrust != "" || view.Overrides[s.cfg.Name].Hold != ""
-	return s.cfg.Bypass && !hasPrimary && !frozen
+	return s.cfg.Bypass && !hasPrimary && view.Overrides[s.cfg.Name].Hold == ""
 }
 
 // priorityGroup has the servers of one level that matter for a bypass.

@@ -65,6 +65,7 @@ func TestBypass(t *testing.T) {
 	held := func(names string) func(*decide.View) {
 		return changeMembers(names, func(m *api.Member) { m.Held = true })
 	}
+	distrust := func(v *decide.View) { v.Distrust = "it has just started" }
 	othersDown := func(v *decide.View) {
 		down := instance.Fact{Present: true, Down: true, HealthKnown: true}
 		v.Facts = map[string]decide.Facts{"web": {Checked: true, Servers: map[string]instance.Fact{"b": down, "c": down}}}
@@ -105,8 +106,9 @@ func TestBypass(t *testing.T) {
 		"a backup beside another": {
 			{members: "a b c", suspects: "a", silent: "a", change: backups("a b"), tested: "a", bypassed: "a"},
 		},
-		"the agent is not trusted": {
-			lost, {members: "a b c", suspects: "a", silent: "a", change: func(v *decide.View) { v.Distrust = "it is down" }},
+		"it needs no trust in the agent, as just after a start": {
+			{members: "a b c", suspects: "a", silent: "a", change: distrust, tested: "a", bypassed: "a"},
+			{members: "a b c", suspects: "a", change: distrust, tested: "a"},
 		},
 		"an operator holds the service": {lost, {members: "a b c", suspects: "a", silent: "a", change: func(v *decide.View) {
 			v.Overrides = map[string]decide.Overrides{"web": {Hold: "an operator holds it"}}
