@@ -3,7 +3,9 @@
 package bench
 
 import (
+	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -242,7 +244,22 @@ func (e *edge) startSync(proxy string) error {
 	if out, err := e.output(edgeHost, setUp); err != nil {
 		return fmt.Errorf("gossip-lbsync init: %w: %s", err, out)
 	}
-	return e.keepRunning(e.program(proxy, lbsync, "run", config))
+	if err := e.keepRunning(e.program(proxy, lbsync, "run", config)); err != nil {
+		return err
+	}
+
+	// With systemd, init itself waits for the first update.
+	for began := time.Now(); ; e.sleep(500 * time.Millisecond) {
+		out, err := e.output(edgeHost, e.program(proxy, lbsync, "status", "-format=json", config))
+		var status struct{ Targets []struct{ State string } }
+		err = cmp.Or(err, json.Unmarshal([]byte(out), &status))
+		if err == nil && len(status.Targets) == 1 && status.Targets[0].State == "in sync" {
+			return nil
+		}
+		if time.Since(began) > stepTimeout || e.ctx.Err() != nil {
+			return errors.Join(err, fmt.Errorf("gossip-lbsync is not in sync: %s", out))
+		}
+	}
 }
 
 // countServers returns how many servers the load balancer has, and how many of them get requests.
