@@ -10,7 +10,7 @@ import (
 )
 
 // newMachines returns a world in which the Serf layer of each agent is a real state machine. With
-// heal, agents contact lost members as package agent does.
+// heal, agents contact lost members as package node does.
 func newMachines(cfg Config, heal bool) *World {
 	w := New(cfg)
 	w.newSerf = func(n *node) serf {

@@ -67,7 +67,7 @@ func TestScenarios(t *testing.T) {
 		file = filepath.Base(file)
 		for _, gossip := range []bool{false, true} {
 			name := map[bool]string{false: "serf", true: "gossip"}[gossip]
-			healing := strings.HasPrefix(file, "gossip-") // Serf does not heal, nor do agents without package agent
+			healing := strings.HasPrefix(file, "gossip-") // Serf does not heal, nor do agents without package node
 			if !healing || gossip {
 				t.Run(file+"/model/"+name, func(t *testing.T) {
 					t.Parallel()
