@@ -16,7 +16,8 @@ const (
 // another store.
 var ErrStoreConflict = errors.New("conflict of two stores")
 
-// StoreRemedy is the advice in messages about two stores.
+// StoreRemedy is advice for two stores. Agents add sudo to it, so recognize their errors by
+// [ErrStoreConflict].
 const StoreRemedy = "run 'gossip cluster adopt' on each host with the wrong store, to put its entries into a file " +
 	"and take the others, or 'gossip cluster merge' on one host, to keep both"
 

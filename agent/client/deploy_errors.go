@@ -11,6 +11,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/deploy/bundle"
 	"github.com/gossip/gossip/agent/internal/deploy/rollout/kind"
 	"github.com/gossip/gossip/agent/internal/system/phrase"
+	"github.com/gossip/gossip/agent/x/suggest"
 )
 
 // failure describes a rollout that has not succeeded on all hosts. The cause is last, because it can
@@ -34,13 +35,15 @@ func (d *deploy) failure(r api.Rollout) error {
 		}
 		return fmt.Errorf("%s is the release of %s, but has failed on %s "+
 			"(repair that, and run %s): %s",
-			d.id, d.Service, phrase.Some(names), d.command("deploy", d.Service, d.id.Tag), failed[0].Error)
+			d.id, d.Service, phrase.Some(names), d.command("gossip deploy", d.Service, d.id.Tag), failed[0].Error)
 	case r.NeedsApproval:
 		return fmt.Errorf("%s has passed wave %d, and %w; run %s or %s",
-			what, r.Wave, ErrNeedsApproval, d.command("rollout resume", r.ID), d.command("rollout abort", r.ID))
+			what, r.Wave, ErrNeedsApproval,
+			d.command("gossip rollout resume", r.ID), d.command("gossip rollout abort", r.ID))
 	case r.State == api.RolloutPaused:
 		return fmt.Errorf("%s is paused until %s or %s%s: %s",
-			what, d.command("rollout resume", r.ID), d.command("rollout abort", r.ID), d.exposedHosts(r), r.Reason)
+			what, d.command("gossip rollout resume", r.ID), d.command("gossip rollout abort", r.ID),
+			d.exposedHosts(r), r.Reason)
 	case r.State == api.RolloutRolledBack && kind.OfRollout(r) != kind.Repair:
 		return fmt.Errorf("%s has failed, and %s%s: %s", what, d.stateAfterRollback(r), d.undoRemedies(r), r.Reason)
 	default:
@@ -49,14 +52,9 @@ func (d *deploy) failure(r api.Rollout) error {
 	}
 }
 
-// command returns a command that changes the cluster, in quotes. A user who has deployed with sudo needs
-// it again. A user with a token does not.
-func (d *deploy) command(words ...string) string {
-	text := "gossip " + strings.Join(words, " ")
-	if d.SudoUser != "" {
-		text = "sudo " + text
-	}
-	return "'" + text + "'"
+// command returns a suggestion for the user who has started the deploy, in quotes.
+func (d *deploy) command(start string, args ...string) string {
+	return "'" + suggest.After(d.SudoUser).Command(start, args...) + "'"
 }
 
 // exposedHosts names the hosts that keep the release during a pause for failed requests, in
@@ -95,7 +93,8 @@ func (d *deploy) stateAfterRollback(r api.Rollout) string {
 	case firstRelease:
 		return d.Service + " has no release"
 	case len(stuck) > 0:
-		return fmt.Sprintf("%s did not return to %s (see 'gossip deploy %s')", phrase.Some(stuck), d.stable(), d.Service)
+		return fmt.Sprintf("%s did not return to %s (see %s)",
+			phrase.Some(stuck), d.stable(), d.command("gossip deploy", d.Service))
 	default:
 		return d.Service + " keeps " + d.stable().String()
 	}
@@ -107,7 +106,7 @@ func (d *deploy) undoRemedies(r api.Rollout) string {
 	if d.id.Files != d.stable().Files {
 		ways = append(ways, fmt.Sprintf("its files may have a password that no longer works; "+
 			"to go back with the present files, run %s",
-			d.command("deploy", d.Service, d.id.Tag, "-files DIR -key-file FILE")))
+			d.command("gossip deploy", d.Service, d.id.Tag, "-files DIR -key-file FILE")))
 	}
 	if r.Blamed != "" {
 		ways = append(ways, "to accept the failed requests, repeat the undo with -force")

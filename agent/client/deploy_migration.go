@@ -29,11 +29,11 @@ func (d *deploy) awaitMigration(ctx context.Context, other api.Deploy) error {
 	if time.Since(d.migrationSeen) >= d.timeout() {
 		return fmt.Errorf("%s was not deployed, because the deploy of %s still runs a migration after %v; "+
 			"repeat the command to wait again, or first stop the migration with %s",
-			d.id, idOf(other), d.timeout(), d.command("rollout abort", other.ID))
+			d.id, idOf(other), d.timeout(), d.command("gossip rollout abort", other.ID))
 	}
 
 	d.note("waiting up to %v, because the deploy of %s runs a migration; if it hangs, run %s",
-		d.timeout(), idOf(other), d.command("rollout abort", other.ID))
+		d.timeout(), idOf(other), d.command("gossip rollout abort", other.ID))
 	if !pause(ctx) {
 		return fmt.Errorf("%w: the deploy of %s has not started, because that of %s runs a migration",
 			ctx.Err(), d.id, idOf(other))

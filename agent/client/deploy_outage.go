@@ -56,7 +56,7 @@ func (d *deploy) outageError(r api.Rollout, failedShare float64) error {
 	remedies := ""
 	k := kind.OfRollout(r)
 	if k == kind.Deploy && failing.Revertible(r) {
-		remedies += "; if the release is the cause, run " + d.command("deploy", d.Service, "-undo")
+		remedies += "; if the release is the cause, run " + d.command("gossip deploy", d.Service, "-undo")
 	}
 	if k.AsksHealth(d.Service) {
 		remedies += "; behind a maintenance page, deploy with -max-errors 100%"

@@ -27,7 +27,8 @@ func (d *deploy) checkReplaceable(other api.Deploy) (overridden force.Set, _ err
 		if !d.Options.Force {
 			return "", fmt.Errorf("the paused deploy of %s has repaired %s, and its rollback would bring the fault back; "+
 				"to avoid that, repair each failed host or stop its agent, run %s, and deploy again; "+
-				"or use -force to abort it", idOf(other), phrase.Some(other.Repaired), d.command("rollout resume", other.ID))
+				"or use -force to abort it", idOf(other), phrase.Some(other.Repaired),
+				d.command("gossip rollout resume", other.ID))
 		}
 		overridden = overridden.With(force.PausedFix)
 	}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/x/suggest"
 )
 
 // DeployRequest installs a release on the hosts of a service.
@@ -53,7 +54,8 @@ func (r DeployRequest) Check() error {
 	case r.FilesDir != "" && (r.Undo || r.Options.Restart):
 		return errors.New("an undo or a restart has the files of its release, and takes no others")
 	case r.FilesDir != "" && r.Key == nil:
-		return errors.New("files require the deploy key; 'gossip service keygen' writes one")
+		return errors.New("files require the deploy key; '" +
+			suggest.Command("gossip service keygen") + "' writes one")
 	case r.Undo:
 		return nil // it has no release or rollout options of its own to check
 	case r.Options.Restart:

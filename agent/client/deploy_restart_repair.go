@@ -17,7 +17,7 @@ import (
 func (d *deploy) restart(ctx context.Context) error {
 	if other := d.status.Unfinished(); other != nil {
 		return fmt.Errorf("the deploy of %s has not ended; wait for it, or run %s",
-			idOf(*other), d.command("rollout abort", other.ID))
+			idOf(*other), d.command("gossip rollout abort", other.ID))
 	}
 
 	d.id = d.stable()
@@ -65,7 +65,7 @@ func (d *deploy) checkRestarted(r api.Rollout) error {
 	}
 	return fmt.Errorf("%s was restarted, except on %s; a host that was down keeps its old settings, "+
 		"so repeat the restart when it is back, or run %s if it is gone",
-		d.Service, phrase.Some(missed), d.command("force-leave", phrase.Argument(missed[0], "HOST")))
+		d.Service, phrase.Some(missed), d.command("gossip force-leave", phrase.Argument(missed[0], "HOST")))
 }
 
 // repeat is the deploy of the stable release. It repairs the hosts that need it, also if the tag has

@@ -12,6 +12,7 @@ import (
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/system/jsontext"
 	"github.com/gossip/gossip/agent/service"
+	"github.com/gossip/gossip/agent/x/suggest"
 	"github.com/gossip/gossip/agent/x/textfile"
 )
 
@@ -72,10 +73,12 @@ func ParseMembers(text []byte) ([]api.Member, error) {
 		Members []ListedMember `json:"members"`
 	}
 	if err := jsontext.Unmarshal(text, &f); err != nil {
-		return nil, fmt.Errorf("%w; write the list with 'gossip members -format json'", err)
+		return nil, fmt.Errorf("%w; write the list with '%s'",
+			err, suggest.Command("gossip members -format json"))
 	}
 	if len(f.Members) == 0 {
-		return nil, errors.New("it lists no members; write it with 'gossip members -format json'")
+		return nil, errors.New("it lists no members; write it with '" +
+			suggest.Command("gossip members -format json") + "'")
 	}
 
 	seen := make(map[string]bool, len(f.Members))

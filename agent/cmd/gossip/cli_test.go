@@ -11,6 +11,7 @@ import (
 	"github.com/gossip/gossip/agent/agenttest"
 	"github.com/gossip/gossip/agent/internal/cli"
 	"github.com/gossip/gossip/agent/internal/cli/output"
+	"github.com/gossip/gossip/agent/x/suggest"
 )
 
 func TestListsAndDeletionsHaveAllSpellings(t *testing.T) {
@@ -44,14 +45,14 @@ func TestTyposGetSuggestions(t *testing.T) {
 		{"xyzzy", 127, `gossip: there is no command "xyzzy" (see 'gossip help')`},
 
 		// The last release had these.
-		{"service deregister web", 127, `"service deregister"; use 'gossip service rm'`},
-		{"sites forget us", 1, `"forget"; use 'gossip sites rm'`},
+		{"service deregister web", 127, `"service deregister"; use '` + suggest.Command("gossip service rm") + `'`},
+		{"sites forget us", 1, `"forget"; use '` + suggest.Command("gossip sites rm") + `'`},
 		{"dns -dns-addr 127.0.0.1:0", 1, `not defined: -dns-addr; name a command, as in 'gossip dns serve`},
 		{"agent -check -handler-concurrency 2", 1, `not defined: -handler-concurrency; remove it, and add 'parallel'`},
 
 		// As users of Consul type them.
 		{"catalog services", 127, `"catalog"; use 'gossip service ls -all'`},
-		{"maint -enable", 127, `"maint"; use 'gossip service maintenance`},
+		{"maint -enable", 127, `"maint"; use '` + suggest.Command("gossip service maintenance")},
 		{"validate /etc/consul.d", 127, `"validate"; use 'gossip agent -check`},
 		{"agent -dev", 1, `not defined: -dev; for a local agent`},
 		{"event -name=deploy v2", 1, `not defined: -name; the name is an argument`},

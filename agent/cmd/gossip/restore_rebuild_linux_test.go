@@ -100,7 +100,7 @@ func TestBackupAndRestore(t *testing.T) {
 	on(old, "gossip backup full", 0, "") // reading it takes seconds, so the steps without entries use the first file
 
 	spare := newSetUpHost(t, "spare", loopback.Addr(t))
-	on(spare, restoreTest+" -yes"+spare.options(), 1, "run 'gossip init NAME' first")
+	on(spare, restoreTest+" -yes"+spare.options(), 1, "run 'sudo gossip init NAME' first")
 	on(spare, initTest+spare.options(), 0, "")
 	spare.boot(t, ready)
 	on(spare, "echo y | "+restoreTest, 0, "it is of another cluster")

@@ -16,6 +16,7 @@ import (
 
 	"github.com/gossip/gossip/agent/x/format"
 	"github.com/gossip/gossip/agent/x/safefile"
+	"github.com/gossip/gossip/agent/x/suggest"
 	"github.com/gossip/gossip/agent/x/textfile"
 )
 
@@ -34,7 +35,8 @@ type Token struct {
 }
 
 // errFormat does not show the line, which may contain a token that was pasted into the file.
-var errFormat = errors.New("expected NAME LEVEL HASH; create tokens with 'gossip token new'")
+var errFormat = errors.New("expected NAME LEVEL HASH; create tokens with '" +
+	suggest.Command("gossip token new") + "'")
 
 // The version of the file is in a comment.
 const (
@@ -141,7 +143,8 @@ func checkName(name string) error {
 }
 
 func errExists(name string) error {
-	return fmt.Errorf("token %q exists; delete it with 'gossip token rm %s', or choose another name", name, name)
+	return fmt.Errorf("token %q exists; delete it with '%s', or choose another name",
+		name, suggest.Command("gossip token rm", name))
 }
 
 func write(path string, tokens []Token) error {

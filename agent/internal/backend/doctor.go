@@ -19,6 +19,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/system/codes"
 	"github.com/gossip/gossip/agent/internal/system/selfcheck"
 	"github.com/gossip/gossip/agent/internal/view"
+	"github.com/gossip/gossip/agent/x/suggest"
 )
 
 // doctorDNS is the time limit for the test of the DNS server.
@@ -59,11 +60,12 @@ func queueDepths(s cluster.Status) [3]int { return [3]int{s.Intents, s.Queries, 
 func (b *Backend) doctor(ctx context.Context, req api.DoctorRequest, withValues bool) (api.DoctorResponse, error) {
 	if err := b.cfg.Hang(); err != nil { // the tests would wait for the blocked part
 		return api.DoctorResponse{Local: []api.Finding{{ //nolint:nilerr // the hang is the diagnosis
-			Check:  "ready",
-			Level:  api.LevelFault,
-			Code:   codes.WaitsFor + view.WaitHang,
-			Text:   err.Error(),
-			Remedy: "run `sudo gossip doctor -report FILE`, and restart the agent unless systemd does",
+			Check: "ready",
+			Level: api.LevelFault,
+			Code:  codes.WaitsFor + view.WaitHang,
+			Text:  err.Error(),
+			Remedy: "run `" + suggest.Command("gossip doctor -report FILE") +
+				"`, and restart the agent unless systemd does",
 		}}}, nil
 	}
 

@@ -10,6 +10,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/backend/receipt"
 	"github.com/gossip/gossip/agent/internal/cluster/peer"
 	"github.com/gossip/gossip/agent/internal/view"
+	"github.com/gossip/gossip/agent/x/suggest"
 )
 
 // This file collects the result of each member for 'gossip event -wait'. It is tested in
@@ -110,14 +111,16 @@ func (b *Backend) connectedView(ctx context.Context) (*view.Snapshot, error) {
 		switch c := snap.Confidence; {
 		case c.Isolated:
 			return nil, fmt.Errorf("the event was not sent, because this agent is isolated (%s); "+
-				"use another agent, or remove members that no longer exist with 'gossip force-leave'", c.Evidence)
+				"use another agent, or remove members that no longer exist with '%s'",
+				c.Evidence, suggest.Command("gossip force-leave"))
 		case c.Synced:
 			return snap, nil
 		}
 		select {
 		case <-changed:
 		case <-ctx.Done():
-			return nil, errors.New("the event was not sent, because this agent has not reached its cluster yet; see 'gossip info'")
+			return nil, errors.New("the event was not sent, because this agent has not reached its cluster yet; see '" +
+				suggest.Command("gossip info") + "'")
 		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/system/codes"
 	"github.com/gossip/gossip/agent/internal/system/phrase"
 	"github.com/gossip/gossip/agent/internal/view"
+	"github.com/gossip/gossip/agent/x/suggest"
 )
 
 // examineRedirects reports the services of the cluster whose checks pass with only a redirect.
@@ -30,7 +31,9 @@ func examineRedirects(snap *view.Snapshot) (found []api.Finding) {
 			Code:    codes.CheckRedirected,
 			Subject: name,
 			Text:    fmt.Sprintf("the check of %s on %s gets a redirect to another host, and does not follow it", name, where),
-			Remedy:  "run 'gossip service init' there with -check https://NAME/PATH, or check a path that does not redirect",
+			Remedy: "run '" +
+				suggest.Command("gossip service init") +
+				"' there with -check https://NAME/PATH, or check a path that does not redirect",
 		})
 	}
 	return found

@@ -20,13 +20,15 @@ import (
 	"github.com/gossip/gossip/agent/internal/sites/record"
 	"github.com/gossip/gossip/agent/internal/view"
 	"github.com/gossip/gossip/agent/service"
+	"github.com/gossip/gossip/agent/x/suggest"
 )
 
 // UnknownSiteError means that no gateway follows a site.
 type UnknownSiteError struct{ Name string }
 
 func (e UnknownSiteError) Error() string {
-	return fmt.Sprintf("there is no site %.64q; 'gossip sites' lists them", e.Name)
+	return fmt.Sprintf("there is no site %.64q; '%s' lists them",
+		e.Name, suggest.Command("gossip sites"))
 }
 
 // SiteView is View for a datacenter, which may be that of this agent.

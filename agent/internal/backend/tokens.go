@@ -18,6 +18,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/entries/kv"
 	"github.com/gossip/gossip/agent/internal/system/phrase"
 	"github.com/gossip/gossip/agent/internal/view"
+	"github.com/gossip/gossip/agent/x/suggest"
 )
 
 // clusterTokens caches the tokens of the cluster, so that a request need not parse their entries.
@@ -143,7 +144,8 @@ func (s Session) TokenNew(ctx context.Context, req api.Token) (resp api.TokenRes
 	resp = s.b.confirmToken(ctx, req.Name, hash, access.Valid)
 	if s.b.tokens.latest().State(hash) != access.Valid {
 		return api.TokenResponse{}, fmt.Errorf(
-			"another command has changed the token %q at the same time; see 'gossip token ls'", req.Name)
+			"another command has changed the token %q at the same time; see '%s'",
+			req.Name, suggest.Command("gossip token ls"))
 	}
 	resp.Secret = secret
 	return resp, nil
@@ -220,7 +222,8 @@ func (b *Backend) revokeToken(name string) (hash string, err error) {
 		return "", fmt.Errorf("the token %q is not in the cluster, but in a file; add -tokens-file %s, and repeat that on each host",
 			name, b.credentials.Load().Tokens)
 	case hash == "":
-		return "", fmt.Errorf("there is no token %q in the cluster; see 'gossip token ls'", name)
+		return "", fmt.Errorf("there is no token %q in the cluster; see '%s'",
+			name, suggest.Command("gossip token ls"))
 	case tokens.State(hash) == access.Revoked:
 		return hash, nil
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/access"
 	"github.com/gossip/gossip/agent/internal/system/atomicfile"
 	"github.com/gossip/gossip/agent/internal/system/phrase"
+	"github.com/gossip/gossip/agent/x/suggest"
 )
 
 // KVWrite changes entries, all or none.
@@ -151,7 +152,8 @@ func (b *Backend) reportBypasses(
 func RolledOutWarning(keys []string) string {
 	sorted := slices.Sorted(slices.Values(keys))
 	return "all members get this change at once, although rollouts have changed " + phrase.Quoted(sorted) +
-		" before; use 'gossip rollout start', and prevent such writes with 'gossip kv protect'"
+		" before; use '" + suggest.Command("gossip rollout start") +
+		"', and prevent such writes with '" + suggest.Command("gossip kv protect") + "'"
 }
 
 // writeInternal saves entries that have a meaning for the agent. It returns when they have taken effect.

@@ -16,6 +16,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/config"
 	"github.com/gossip/gossip/agent/internal/system/osservice"
 	"github.com/gossip/gossip/agent/x/buildinfo"
+	"github.com/gossip/gossip/agent/x/suggest"
 )
 
 // Sources are the places from which a report is read.
@@ -84,7 +85,8 @@ func (src Sources) load() (config.Config, error) {
 	service, _ := osservice.SystemPaths() // zero on Linux
 	dir := cmp.Or(src.ConfigDir, service.ConfigDir, "/etc/gossip/agent.d")
 	if config.Load(&cfg, dir) != nil { // its error may quote a secret
-		return cfg, fmt.Errorf("%s is missing, unreadable or invalid; use sudo or -config-dir, or run 'gossip agent -check'", dir)
+		return cfg, fmt.Errorf("%s is missing, unreadable or invalid; use sudo or -config-dir, or run '%s'",
+			dir, suggest.Command("gossip agent -check"))
 	}
 	return cfg, nil
 }

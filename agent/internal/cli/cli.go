@@ -15,6 +15,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/cli/output"
 	"github.com/gossip/gossip/agent/internal/system/osservice"
 	"github.com/gossip/gossip/agent/x/flags"
+	"github.com/gossip/gossip/agent/x/suggest"
 )
 
 // Env is the environment of one invocation, which tests can replace.
@@ -89,7 +90,8 @@ func (c *Env) Run(ctx context.Context, args []string) int {
 	case cmd != nil:
 		return c.runCommand(ctx, cmd, rest, help)
 	case name != "":
-		fmt.Fprintf(c.Stderr, "gossip: %s (see 'gossip help')\n", unknownCommandText("", c.Commands(), name))
+		fmt.Fprintf(c.Stderr, "gossip: %s (see '%s')\n",
+			unknownCommandText("", c.Commands(), name), suggest.Command("gossip help"))
 		return exitNoCommand
 	case help:
 		return c.exit(HelpCommand(), c.writeUsage(c.Stdout))
@@ -150,7 +152,8 @@ func (c *Env) exit(cmd *Command, err error) int {
 	case errors.As(err, &code):
 		return int(code)
 	case errors.As(err, &usage):
-		fmt.Fprintf(c.Stderr, "gossip %s: %s (see 'gossip %s -h')\n", cmd.Name, output.OneLine(err), cmd.Name)
+		fmt.Fprintf(c.Stderr, "gossip %s: %s (see '%s')\n",
+			cmd.Name, output.OneLine(err), suggest.Command("gossip", cmd.Name, "-h"))
 	case c.Terminal, refusesToken(err) && !slices.Contains(serfCommands, cmd.Name):
 		// Scripts match Serf's text for a failed connection. Replace that text in two cases only:
 		// on a terminal, or if the agent refuses the token for a command that Serf does not have.

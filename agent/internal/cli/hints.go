@@ -1,10 +1,13 @@
 package cli
 
+import "github.com/gossip/gossip/agent/x/suggest"
+
 // This file has only the advice that differs between systems. rpc.go has that for a failed
 // connection or a refused token.
 
 // Hints are the parts of messages that depend on the operating system.
 type Hints struct {
+	user             suggest.User
 	init, Join       string // commands, without their argument
 	JoinAfterNoStart string // replaces Join in the output of 'init -no-start'
 	Input            string // between Join and the invitation
@@ -16,13 +19,15 @@ type Hints struct {
 // HintsFor returns the hints for a value of runtime.GOOS. Only on Linux does the agent recognize root
 // and admin_group. On Windows and macOS, administrators can read the local token of the service.
 func HintsFor(goos string) Hints {
-	const joinWithFiles = "gossip join -no-start -config-dir DIR"
+	user := suggest.On(goos)
+	joinWithFiles := user.Command("gossip join -no-start -config-dir DIR")
 	switch goos {
 	case "linux":
 		return Hints{
-			init:             "sudo gossip init",
-			Join:             "sudo gossip join",
-			JoinAfterNoStart: "sudo gossip join",
+			user:             user,
+			init:             user.Command("gossip init"),
+			Join:             user.Command("gossip join"),
+			JoinAfterNoStart: user.Command("gossip join"),
 			Input:            " - <<< ",
 			start:            "start the service gossip",
 			Sudo:             "sudo, or ",
@@ -30,8 +35,9 @@ func HintsFor(goos string) Hints {
 		}
 	case "darwin":
 		return Hints{
-			init:             "sudo gossip init -service",
-			Join:             "sudo gossip join -service",
+			user:             user,
+			init:             user.Command("gossip init -service"),
+			Join:             user.Command("gossip join -service"),
 			JoinAfterNoStart: joinWithFiles,
 			Input:            " - <<< ",
 			start:            "start its agent or the launchd job gossip",
@@ -40,8 +46,9 @@ func HintsFor(goos string) Hints {
 		}
 	case "windows":
 		return Hints{
-			init:             "gossip init -service",
-			Join:             "gossip join -service",
+			user:             user,
+			init:             user.Command("gossip init -service"),
+			Join:             user.Command("gossip join -service"),
 			JoinAfterNoStart: joinWithFiles,
 			Input:            " ", // its shells have no <<<
 			start:            "start its agent or the service gossip",
@@ -49,28 +56,25 @@ func HintsFor(goos string) Hints {
 			adminGroup:       "if this host was set up with -service, run the command as administrator; otherwise ",
 		}
 	}
+
+	// Other systems have no service, and their agents give root no rights.
 	return Hints{
-		init:             "gossip init -no-start -config-dir DIR",
+		user:             suggest.After(""),
+		init:             user.Command("gossip init -no-start -config-dir DIR"),
 		Join:             joinWithFiles,
 		JoinAfterNoStart: joinWithFiles,
 		Input:            " - <<< ",
-		start:            "run 'gossip agent -config-dir DIR'",
+		start:            "run '" + user.Command("gossip agent -config-dir DIR") + "'",
 	}
 }
 
-// SudoPrefix returns "sudo " if the user has run this command with sudo. A command that it suggests
-// then needs sudo, too. A user with a token does not, and sudo would drop the variable with the token.
-func (c *Env) SudoPrefix() string {
-	if c.Getenv("SUDO_USER") == "" {
-		return ""
-	}
-	return "sudo "
-}
+// User returns the user for suggestions that follow a change which this command has made.
+func (c *Env) User() suggest.User { return suggest.After(c.Getenv("SUDO_USER")) }
 
 // NoAgent returns the advice for a host on which no agent answers.
 func (h Hints) NoAgent() string {
 	return "\nTo start a new cluster on this host:  " + h.init + " NAME\n" +
 		"To join a cluster:                    " + h.Join + h.Input +
-		"INVITATION  ('gossip invite' on a member prints it)\n" +
+		"INVITATION  ('" + h.user.Command("gossip invite") + "' on a member prints it)\n" +
 		"If this host is set up already, " + h.start + ", and read its log if that fails.\n"
 }

@@ -5,23 +5,30 @@ import (
 	"strings"
 
 	"github.com/gossip/gossip/agent/internal/config"
+	"github.com/gossip/gossip/agent/x/suggest"
 )
 
 // replacements has what to use in place of commands and options that do not exist. "-*" stands for each option.
 var replacements = map[string]string{
 	// Consul has these.
-	"catalog":         "use 'gossip service ls -all' for services, and 'gossip members' for nodes",
-	"maint":           "use 'gossip service maintenance [ID] on|off'",
-	"validate":        "use 'gossip agent -check -config-dir DIR'",
-	"agent -dev":      "for a local agent that saves nothing, use 'gossip agent -data-dir='",
-	"event -name":     "the name is an argument, as in 'gossip event NAME [PAYLOAD]'",
-	"kv get -recurse": "use 'gossip kv ls PREFIX' for keys, or 'gossip kv export PREFIX' for values",
+	"catalog": "use '" +
+		suggest.Command("gossip service ls -all") + "' for services, and '" +
+		suggest.Command("gossip members") + "' for nodes",
+	"maint":    "use '" + suggest.Command("gossip service maintenance [ID] on|off") + "'",
+	"validate": "use '" + suggest.Command("gossip agent -check -config-dir DIR") + "'",
+	"agent -dev": "for a local agent that saves nothing, use '" +
+		suggest.Command("gossip agent -data-dir=") + "'",
+	"event -name": "the name is an argument, as in '" +
+		suggest.Command("gossip event NAME [PAYLOAD]") + "'",
+	"kv get -recurse": "use '" + suggest.Command("gossip kv ls PREFIX") + "' for keys, or '" +
+		suggest.Command("gossip kv export PREFIX") + "' for values",
 
 	// The last release had these.
 	"agent -handler-concurrency": config.RemovedSettings["handler_concurrency"],
-	"dns -*":                     "name a command, as in 'gossip dns serve OPTIONS'",
-	"service deregister":         "use 'gossip service rm'",
-	"sites forget":               "use 'gossip sites rm'",
+	"dns -*": "name a command, as in '" +
+		suggest.Command("gossip dns serve OPTIONS") + "'",
+	"service deregister": "use '" + suggest.Command("gossip service rm") + "'",
+	"sites forget":       "use '" + suggest.Command("gossip sites rm") + "'",
 }
 
 // flagReplacement returns the hint for the first option in args that has one, or "".

@@ -16,6 +16,7 @@ import (
 	"github.com/gossip/gossip/agent/client"
 	"github.com/gossip/gossip/agent/internal/cli/output"
 	"github.com/gossip/gossip/agent/x/agentstatus"
+	"github.com/gossip/gossip/agent/x/suggest"
 	"github.com/gossip/gossip/agent/x/textfile"
 )
 
@@ -234,10 +235,11 @@ func WithAuthHint(err error, cfg client.Config) error {
 		hint = HintsFor(runtime.GOOS).adminGroup +
 			"give a token whose level allows this, with -token-file, -rpc-auth or GOSSIP_RPC_AUTH"
 	case !errors.Is(err, api.ErrInvalidToken):
-		hint = "the token is valid, but its level or scope does not allow this; 'gossip token ls' shows both. " +
+		hint = "the token is valid, but its level or scope does not allow this; '" +
+			suggest.Command("gossip token ls") + "' shows both. " +
 			"If they do allow it, check that this agent has cluster_tokens = true"
 	case refusal != nil && refusal.Detail != "": // it has expired
-		hint = "create another with 'gossip token new'"
+		hint = "create another with '" + suggest.Command("gossip token new") + "'"
 	case hasLocalToken(cfg):
 		hint = "the service gossip has left this token behind; restart the service, or delete " + cfg.AuthKeyFile
 	default:

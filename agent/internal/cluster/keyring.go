@@ -10,6 +10,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/cluster/gossip"
 	"github.com/gossip/gossip/agent/internal/keyfile"
 	"github.com/gossip/gossip/agent/x/invitation"
+	"github.com/gossip/gossip/agent/x/suggest"
 )
 
 // invitedKey is the key of an invitation, if the agent has a keyring file.
@@ -59,7 +60,8 @@ func (c *Cluster) openKeyring(inv *invitation.Invitation) (err error) {
 	}
 	c.log.Info(fmt.Sprintf("Restored keyring with %d keys from %s", len(c.keyring.Keys()), path))
 	if c.keyring.Damaged() {
-		c.log.Warn("the keyring file is damaged and keys may be missing; install them again with 'gossip keys -install'",
+		c.log.Warn("the keyring file is damaged and keys may be missing; install them again with '"+
+			suggest.Command("gossip keys -install")+"'",
 			"file", path)
 	}
 	return nil

@@ -8,11 +8,13 @@ import (
 
 	"github.com/gossip/gossip/agent/internal/cluster/snapshot"
 	"github.com/gossip/gossip/agent/internal/config"
+	"github.com/gossip/gossip/agent/x/suggest"
 )
 
 // This file keeps an agent without a key on loopback, unless it has to do with other hosts.
 
-const loopbackRemedy = "set up a cluster with 'gossip init' or an invitation, or restart the agent with -bind=0.0.0.0"
+var loopbackRemedy = "set up a cluster with '" +
+	suggest.Command("gossip init") + "' or an invitation, or restart the agent with -bind=0.0.0.0"
 
 // chooseLoopback replaces the bind address of a standalone agent that remembers no other host.
 func (c *Cluster) chooseLoopback() {

@@ -10,6 +10,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/cluster/state"
 	"github.com/gossip/gossip/agent/internal/config"
 	"github.com/gossip/gossip/agent/internal/view"
+	"github.com/gossip/gossip/agent/x/suggest"
 )
 
 // Production and staging may have the same key, or none. One mistyped address would then merge their
@@ -47,7 +48,8 @@ func (c *Cluster) JoinOwnCluster(ctx context.Context, addrs []string, replay boo
 
 func otherClusterError(addr netip.AddrPort) error {
 	return fmt.Errorf("%s was not joined: it belongs to another cluster, with its own entries; "+
-		"check the address, or make one cluster of both for good with 'gossip join -force %[1]s'", addr)
+		"check the address, or make one cluster of both for good with '%s'",
+		addr, suggest.Command("gossip join -force", addr.String()))
 }
 
 // isOtherCluster reports whether a peer has a written store that has had a peer, and that has none of

@@ -4,6 +4,8 @@ import (
 	"math"
 	"slices"
 	"strings"
+
+	"github.com/gossip/gossip/agent/x/suggest"
 )
 
 // consulRule says what happens to keys of Consul's agent files. It has exactly one of the fields
@@ -68,7 +70,8 @@ var consulRules = []consulRule{
 			"acl_enable_key_list_policy acl_enforce_version_8 acl_master_token acl_replication_token acl_token acl_ttl " +
 			"enable_acl_replication",
 		refused: "gossip cannot use Consul's tokens and policies; " +
-			"create tokens with 'gossip token new', and set tokens_file and default_level",
+			"create tokens with '" +
+			suggest.Command("gossip token new") + "', and set tokens_file and default_level",
 	},
 	{
 		keys: "verify_incoming verify_incoming_https tls.defaults.verify_incoming tls.https.verify_incoming",
@@ -149,7 +152,9 @@ var consulRules = []consulRule{
 		unused: "the agent logs to standard output, and with enable_syslog to syslog",
 	},
 	{keys: "pid_file", unused: "the agent writes no PID file; use a service manager"},
-	{keys: "auto_reload_config", unused: "run 'gossip reload' after a change; certificates and tokens are read again without it"},
+	{keys: "auto_reload_config", unused: "run '" +
+		suggest.Command("gossip reload") +
+		"' after a change; certificates and tokens are read again without it"},
 	{keys: "telemetry", unused: "metrics are always at /metrics of http_addr, with gossip's names"},
 	{keys: "limits.kv_max_value_size limits.txn_max_req_len", unused: "a value has at most 512 KiB, and there are no transactions"},
 	{
@@ -184,7 +189,8 @@ var consulRules = []consulRule{
 	},
 	{keys: "session_ttl_min", unused: "there are no sessions"},
 	{keys: "node_id disable_host_node_id", unused: "node_name identifies a member"},
-	{keys: "snapshot_agent", unused: "back up entries with 'gossip kv export'"},
+	{keys: "snapshot_agent", unused: "back up entries with '" +
+		suggest.Command("gossip kv export") + "'"},
 	{keys: "enable_debug experiments dns_config.prefer_namespace", unused: "gossip has no such function"},
 	{
 		keys:   "disable_update_check disable_anonymous_signature license_path reporting cloud",

@@ -10,11 +10,13 @@ import (
 	"github.com/gossip/gossip/agent/internal/event/handler"
 	"github.com/gossip/gossip/agent/internal/registry"
 	"github.com/gossip/gossip/agent/service"
+	"github.com/gossip/gossip/agent/x/suggest"
 )
 
 // UninstalledReason is the output of an instance that awaits its release.
-const UninstalledReason = entries.HoldReason +
-	": the release is not installed yet; 'gossip deploy' with the name of the service shows why"
+var UninstalledReason = entries.HoldReason +
+	": the release is not installed yet; '" +
+	suggest.Command("gossip deploy") + "' with the name of the service shows why"
 
 // Holds keeps services out of traffic until their release is installed. As an entries.Traffic, it
 // also does so while entry handlers catch up.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/entries/kv"
+	"github.com/gossip/gossip/agent/internal/view/ready"
 )
 
 // Admission keeps the entries of two clusters from mixing. A member may use the entries of
@@ -181,7 +182,7 @@ func (a *Admission) Suspend(other api.Store) (was kv.Phase) {
 	a.idLock.Lock()
 	defer a.idLock.Unlock()
 	conflict := fmt.Errorf("%w: this agent has the store %v, but %s has %v; %s",
-		api.ErrStoreConflict, s.Own(), other.Member, other, api.StoreRemedy)
+		api.ErrStoreConflict, s.Own(), other.Member, other, ready.StoreRemedy)
 
 	was = a.setPhase(kv.InConflict, other, conflict)
 	if was == kv.Starting {

@@ -11,6 +11,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/entries/export"
 	"github.com/gossip/gossip/agent/internal/entries/kv"
 	"github.com/gossip/gossip/agent/x/safefile"
+	"github.com/gossip/gossip/agent/x/suggest"
 )
 
 // asideReason is why entries leave the store although no client has deleted them here.
@@ -23,7 +24,8 @@ var (
 
 func (r asideReason) advice(path string) string {
 	return fmt.Sprintf("entries that %s were exported to %s; "+
-		"delete the file, or 'gossip kv import' it to overwrite these keys in this cluster", r.text, path)
+		"delete the file, or '%s' it to overwrite these keys in this cluster",
+		r.text, path, suggest.Command("gossip kv import"))
 }
 
 // setAside saves entries in the format of an export, before they are dropped. It returns the path
@@ -93,7 +95,7 @@ func (s *Store) Problems() (problems []string) {
 		}
 		if path == s.file.DamagedPath() {
 			problems = append(problems, "the file of entries was damaged, and only other members can replace what is missing; "+
-				"check the disk, run 'gossip kv verify', and delete "+path)
+				"check the disk, run '"+suggest.Command("gossip kv verify")+"', and delete "+path)
 		}
 	}
 	return problems

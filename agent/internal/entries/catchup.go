@@ -14,6 +14,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/system/life"
 	"github.com/gossip/gossip/agent/internal/system/phrase"
 	"github.com/gossip/gossip/agent/x/safefile"
+	"github.com/gossip/gossip/agent/x/suggest"
 )
 
 const (
@@ -269,8 +270,8 @@ func describeHold(open []kvhandler.Open) string {
 	hasOtherKey := func(o kvhandler.Open) bool { return o.Key != open[0].Key }
 	switch {
 	case failedKey != "":
-		return fmt.Sprintf("%s: that of %q fails; 'gossip kv status' with this key shows why",
-			HoldReason, phrase.Cut(failedKey, maxHandlerCommand))
+		return fmt.Sprintf("%s: that of %q fails; '%s' with this key shows why",
+			HoldReason, phrase.Cut(failedKey, maxHandlerCommand), suggest.Command("gossip kv status"))
 	case !slices.ContainsFunc(open, hasOtherKey):
 		return fmt.Sprintf("%s: that of %q has not finished", HoldReason, phrase.Cut(open[0].Key, maxHandlerCommand))
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/entries/kv"
 	"github.com/gossip/gossip/agent/internal/system/phrase"
+	"github.com/gossip/gossip/agent/x/suggest"
 )
 
 // Protect sets or removes the mark of a key. It waits until that is saved on this host.
@@ -43,11 +44,11 @@ func (s *Store) ProtectedKeys(req api.KVProtectedRequest) ([]string, error) {
 
 // explainProtection returns the error for clients, with the command to use.
 func explainProtection(err *kv.ProtectedError) error {
-	command := "rollout start " + phrase.Argument(err.Keys[0], "KEY") + " VALUE -service NAME"
+	command := suggest.Command("gossip rollout start", phrase.Argument(err.Keys[0], "KEY"), "VALUE -service NAME")
 	if parts := strings.Split(err.Keys[0], "/"); len(parts) == 3 && api.DeployKey(parts[1]) == err.Keys[0] {
-		command = "deploy " + phrase.Argument(parts[1], "NAME") + " RELEASE"
+		command = suggest.Command("gossip deploy", phrase.Argument(parts[1], "NAME"), "RELEASE")
 	}
-	return fmt.Errorf("%w: %s; nothing was changed; use 'gossip %s'; "+
+	return fmt.Errorf("%w: %s; nothing was changed; use '%s'; "+
 		"an operator can change all members at once with the option -force of 'gossip kv'",
 		api.ErrProtected, phrase.Quoted(err.Keys), command)
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/config"
 	"github.com/gossip/gossip/agent/internal/frontend/httpserver"
 	"github.com/gossip/gossip/agent/internal/system/localuser"
+	"github.com/gossip/gossip/agent/x/suggest"
 )
 
 // openAccess loads the access rules and tokens for HTTP and RPC clients, and the TLS certificate.
@@ -68,7 +69,7 @@ func explainTokensFile(err error) error {
 		return err
 	}
 	return fmt.Errorf("tokens_file: %w; copy the file from another host, or replace this setting with cluster_tokens = true "+
-		"and create the tokens with 'gossip token new'", err)
+		"and create the tokens with '%s'", err, suggest.Command("gossip token new"))
 }
 
 // accessConfig converts the settings to the rules that give each client its level. It fails if a

@@ -18,6 +18,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/system/atomicfile"
 	"github.com/gossip/gossip/agent/internal/system/jsontext"
 	"github.com/gossip/gossip/agent/x/safefile"
+	"github.com/gossip/gossip/agent/x/suggest"
 	"github.com/gossip/gossip/agent/x/textfile"
 )
 
@@ -41,7 +42,7 @@ func Salvage(path string) (keys [][]byte, cut bool, err error) {
 	data, err := textfile.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, false, fmt.Errorf("read keyring file: %w; copy the file of another member, "+
-			"or create the first one with 'gossip keys init FILE'", err)
+			"or create the first one with '%s'", err, suggest.Command("gossip keys init FILE"))
 	}
 	if err != nil {
 		return nil, false, fmt.Errorf("read keyring file: %w", err)

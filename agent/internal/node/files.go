@@ -18,6 +18,7 @@ import (
 	"github.com/gossip/gossip/agent/x/filelock"
 	"github.com/gossip/gossip/agent/x/logqueue"
 	"github.com/gossip/gossip/agent/x/safefile"
+	"github.com/gossip/gossip/agent/x/suggest"
 )
 
 // configuredFile is a path together with the setting that names it. The path is "" if it is not set.
@@ -111,7 +112,7 @@ func (a *Agent) concealOutput() {
 		return
 	}
 	if a.dataDir == "" {
-		a.logs.Conceal(io.Discard, "(see 'gossip monitor')")
+		a.logs.Conceal(io.Discard, "(see '"+suggest.Command("gossip monitor")+"')")
 		return
 	}
 

@@ -17,6 +17,7 @@ import (
 
 	"github.com/gossip/gossip/agent/x/filelock"
 	"github.com/gossip/gossip/agent/x/safefile"
+	"github.com/gossip/gossip/agent/x/suggest"
 )
 
 // ErrUnusable means that the folder cannot be created or locked, has no data, and is not in use.
@@ -110,7 +111,8 @@ func (d *Dir) findUnused() {
 		release()
 
 		d.unused = append(d.unused, f)
-		d.cfg.Log.Warn("no agent uses the data of another node name; see 'gossip doctor'", "folder", f.path)
+		d.cfg.Log.Warn("no agent uses the data of another node name; see '"+
+			suggest.Command("gossip doctor")+"'", "folder", f.path)
 	}
 }
 

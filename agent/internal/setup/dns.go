@@ -17,6 +17,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/dns/dnspath"
 	"github.com/gossip/gossip/agent/internal/dns/dnssnippet"
 	"github.com/gossip/gossip/agent/internal/system/life"
+	"github.com/gossip/gossip/agent/x/suggest"
 	"github.com/gossip/gossip/dnsserver/dnsclient"
 )
 
@@ -53,7 +54,8 @@ func resolverUnit(ctx context.Context, cfg config.Config) (string, error) {
 
 	addr, err := loopbackDNS(cfg)
 	if err != nil {
-		return "", fmt.Errorf("%w; leave out -dns, and configure the resolver with 'gossip dns snippet'", err)
+		return "", fmt.Errorf("%w; leave out -dns, and configure the resolver with '%s'",
+			err, suggest.Command("gossip dns snippet"))
 	}
 	text, err := dnssnippet.Render("systemd-resolved", dnssnippet.Params{Zone: cfg.DNSZone, Addr: addr, Service: "web"})
 	_, text, _ = strings.Cut(text, "\n") // the first line says how to install it

@@ -20,6 +20,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/nodedir"
 	"github.com/gossip/gossip/agent/internal/system/localuser"
 	"github.com/gossip/gossip/agent/x/invitation"
+	"github.com/gossip/gossip/agent/x/suggest"
 	"github.com/gossip/gossip/agent/x/textfile"
 )
 
@@ -86,12 +87,14 @@ func (o *Options) locate() (err error) {
 		return o.locateInstalled()
 	}
 
-	const files = "add -no-start to only write the files, and then run 'gossip agent -config-dir DIR'"
+	files := "add -no-start to only write the files, and then run '" +
+		suggest.Command("gossip agent -config-dir DIR") + "'"
 	switch {
 	case o.NoStart && o.DNS:
 		return errors.New("-dns needs a running agent, so it does not work with -no-start")
 	case !o.NoStart && (runtime.GOOS == "windows" || runtime.GOOS == "darwin"):
-		return errors.New("systemd does not run on this host; use -service with 'gossip init' or 'gossip join', or " + files)
+		return errors.New("systemd does not run on this host; use -service with '" +
+			suggest.Command("gossip init") + "' or '" + suggest.Command("gossip join") + "', or " + files)
 	case !o.NoStart && !hasSystemd():
 		return errors.New("systemd does not run on this host; " + files)
 	case !o.NoStart && os.Geteuid() != 0:

@@ -16,6 +16,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/config"
 	"github.com/gossip/gossip/agent/internal/system/life"
 	"github.com/gossip/gossip/agent/internal/system/phrase"
+	"github.com/gossip/gossip/agent/x/suggest"
 )
 
 const (
@@ -181,10 +182,12 @@ func (h host) seedError(failures []error) error {
 		case errors.Is(err, gossip.ErrOtherKey):
 			return fmt.Errorf("a %s refuses the invitation: %w. "+
 				"The key has been replaced, or the seed belongs to another cluster; "+
-				"print a new invitation with 'gossip invite' on a member", which, err)
+				"print a new invitation with '%s' on a member", which, err,
+				suggest.Command("gossip invite"))
 		case errors.Is(err, gossip.ErrOtherName):
 			return fmt.Errorf("a %s refuses the invitation: %w; "+
-				"print a new invitation with 'gossip invite' on a member", which, err)
+				"print a new invitation with '%s' on a member", which, err,
+				suggest.Command("gossip invite"))
 		}
 		texts = append(texts, err.Error())
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/config"
 	"github.com/gossip/gossip/agent/internal/keyfile"
 	"github.com/gossip/gossip/agent/x/invitation"
+	"github.com/gossip/gossip/agent/x/suggest"
 )
 
 // This file plans how a host enters a cluster. The plan of 'gossip service init' is in
@@ -164,16 +165,18 @@ func otherCluster(name string, inv invitation.Invitation, sameStore bool, opts O
 		return errors.New("an agent has run on this host already, alone or in a cluster without a name. " +
 			"If its service was only started too early, or to change the cluster, " + move)
 	case opts.Found:
-		return fmt.Errorf("this host belongs to %s already, and 'gossip invite' invites others to it. "+
-			"To found a new one, %s", describe(name), move)
+		return fmt.Errorf("this host belongs to %s already, and '%s' invites others to it. "+
+			"To found a new one, %s", describe(name), suggest.Command("gossip invite"), move)
 	case sameStore && name == inv.Cluster:
 		return errors.New("this host belongs to that cluster, but has never had the key of this invitation. " +
 			"If the invitation is old, the host does not need it. If the host has missed a change of the key, add -move")
 	case name == inv.Cluster:
 		return errors.New("this host has run with other keys than that of the invitation. " +
 			"If 'gossip init' ran again on a reinstalled host, " +
-			"it has founded a second, empty cluster: run 'gossip invite' here, " +
-			"and 'gossip join -move' with that invitation on the reinstalled host. " +
+			"it has founded a second, empty cluster: run '" +
+			suggest.Command("gossip invite") + "' here, " +
+			"and '" + suggest.Command("gossip join -move") +
+			"' with that invitation on the reinstalled host. " +
 			"Only if this host is in the wrong cluster, or has missed a change of the key, " + move)
 	}
 	return fmt.Errorf("this host belongs to %s, and the invitation is to %s. To move the host, %s",
@@ -409,7 +412,7 @@ func notesForUser(h host, d decision, opts Options) (notes []string) {
 	}
 	if d.otherKey && d.role == member && opts.NeedPeer {
 		notes = append(notes, "The invitation has another key than this host, which keeps its own. If the key was replaced, "+
-			"the invitation admits no new host; 'gossip invite' prints a new one.")
+			"the invitation admits no new host; '"+suggest.Command("gossip invite")+"' prints a new one.")
 	}
 	if h.cfg.AcceptsPlaintext() {
 		notes = append(notes, fmt.Sprintf("encrypt_mode in %s lets hosts without the key join.", h.origins["encrypt_mode"]))

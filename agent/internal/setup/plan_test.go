@@ -11,6 +11,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/cluster/advertise"
 	"github.com/gossip/gossip/agent/internal/config"
 	"github.com/gossip/gossip/agent/x/invitation"
+	"github.com/gossip/gossip/agent/x/suggest"
 )
 
 func key(b byte) []byte { return bytes.Repeat([]byte{b}, 32) }
@@ -115,7 +116,7 @@ func TestPlan(t *testing.T) {
 		{name: "a cluster without a key", change: func(h *host) { h.agentHasRun = true }, inv: invitation.Invitation{Key: key(1), Store: "s1"}, fault: "-move"},
 		{name: "a missed rotation", change: func(h *host) { joined(h); h.keyring = keyringForeign }, inv: prod("10.0.0.11"), fault: "missed a change of the key"},
 		{name: "the first host was reinstalled", change: func(h *host) { joined(h); h.keyring = keyringForeign },
-			inv: invitation.Invitation{Cluster: "prod", Key: key(2), Store: "s2"}, fault: "run 'gossip invite' here"},
+			inv: invitation.Invitation{Cluster: "prod", Key: key(2), Store: "s2"}, fault: "run '" + suggest.Command("gossip invite") + "' here"},
 		{name: "init on a member", change: func(h *host) { joined(h); h.keyring = keyringForeign }, inv: stage, opts: Options{Found: true}, fault: "gossip invite"},
 		{name: "move", change: func(h *host) { joined(h); h.keyring = keyringForeign }, inv: stage, opts: Options{Move: true}, files: "moved -keyring.history keyring invitation"},
 

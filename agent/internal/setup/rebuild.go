@@ -9,6 +9,7 @@ import (
 	"github.com/gossip/gossip/agent/client"
 	"github.com/gossip/gossip/agent/internal/cluster/gossip"
 	"github.com/gossip/gossip/agent/x/invitation"
+	"github.com/gossip/gossip/agent/x/suggest"
 )
 
 // Lost describes a cluster that has no hosts any more.
@@ -69,7 +70,8 @@ func (h host) checkLost(ctx context.Context, inv invitation.Invitation, seeds []
 	_, others, _ := h.resolve(ctx, seeds) // names may be gone with their hosts
 	addr, _, failures := askSeeds(ctx, others, decision{invitation: inv})
 	if addr.IsValid() {
-		return fmt.Errorf("a member of the cluster answers at %s; restore on that host, and add this one with 'gossip join'", addr)
+		return fmt.Errorf("a member of the cluster answers at %s; restore on that host, and add this one with '%s'",
+			addr, suggest.Command("gossip join"))
 	}
 	if i := slices.IndexFunc(failures, func(err error) bool { return errors.Is(err, gossip.ErrRefused) }); i >= 0 {
 		return fmt.Errorf("the cluster may still run, with another key or name: %w; "+

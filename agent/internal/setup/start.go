@@ -8,6 +8,7 @@ import (
 
 	"github.com/gossip/gossip/agent/client"
 	"github.com/gossip/gossip/agent/internal/system/life"
+	"github.com/gossip/gossip/agent/x/suggest"
 )
 
 const (
@@ -75,13 +76,15 @@ func (h host) start(ctx context.Context, p plan, opts Options) (members int, err
 	switch {
 	case errors.Is(err, errAlone):
 		return 0, fmt.Errorf("the agent runs, but is alone: %w. If the cluster has other hosts, check port %d, UDP and TCP, "+
-			"and print a new invitation with 'gossip invite' on one of them", err, h.bind.Port())
+			"and print a new invitation with '%s' on one of them",
+			err, h.bind.Port(), suggest.Command("gossip invite"))
 	case errors.Is(err, errEnded):
 		return fail(h.manager.startError(stepsCtx, began, err))
 	case err != nil:
 		return 0, fmt.Errorf("the agent runs and keeps trying, but %w. The members must reach this host on port %d, UDP and TCP; "+
-			"'gossip doctor' tests that. To give it other seeds, "+
-			"run 'gossip join' with a new invitation, or with -seed", err, h.bind.Port())
+			"'%s' tests that. To give it other seeds, "+
+			"run '%s' with a new invitation, or with -seed",
+			err, h.bind.Port(), suggest.Command("gossip doctor"), suggest.Command("gossip join"))
 	}
 	return members, nil
 }
@@ -138,7 +141,7 @@ func (h host) leave(ctx context.Context, opts Options) error {
 
 	if h.agentEnded(ctx) && h.startAgent(ctx) != nil {
 		opts.Note("The agent does not start with its old settings, so it cannot leave its old cluster. " +
-			"Run 'gossip force-leave' there.")
+			"Run '" + suggest.Command("gossip force-leave") + "' there.")
 		return nil // no error, so that repeating an interrupted move can complete it
 	}
 	if !h.service.active {

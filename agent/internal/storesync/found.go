@@ -10,6 +10,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/entries/kv"
 	"github.com/gossip/gossip/agent/internal/view"
 	"github.com/gossip/gossip/agent/internal/view/ready"
+	"github.com/gossip/gossip/agent/x/suggest"
 )
 
 // An invited agent never founds a cluster by itself. Until its store has been complete once, it is not
@@ -108,7 +109,8 @@ func (s *Sync) found(req api.ClusterFoundRequest) (bool, error) {
 	// Silent seeds prevent a founding, unless an earlier request has begun a restore.
 	if s.awaitsSeeds() && !s.restoring && !req.Force {
 		return false, errors.New("nothing was founded: no seed has answered, so the cluster may run without them; " +
-			"if it does, print a new invitation with 'gossip invite' on a member; if all its hosts are lost, use -force")
+			"if it does, print a new invitation with '" +
+			suggest.Command("gossip invite") + "' on a member; if all its hosts are lost, use -force")
 	}
 
 	s.log.Info("founding the cluster", "store", s.admission.ID().Name)

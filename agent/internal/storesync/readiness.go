@@ -10,6 +10,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/entries/kv"
 	"github.com/gossip/gossip/agent/internal/view"
 	"github.com/gossip/gossip/agent/internal/view/ready"
+	"github.com/gossip/gossip/agent/x/suggest"
 )
 
 const (
@@ -74,7 +75,8 @@ func (r *readiness) enter(stage ready.Stage) {
 func (r *readiness) complete() bool { return r.stage == ready.Complete }
 
 var errPartialSource = errors.New("this agent has its entries from a member whose kv_limit is too small for all of them; " +
-	"start a member that has all; if there is none, raise that limit, or import 'gossip kv export -stale' into a new cluster")
+	"start a member that has all; if there is none, raise that limit, or import '" +
+	suggest.Command("gossip kv export -stale") + "' into a new cluster")
 
 // lack returns why entries are missing although the store is complete, or nil.
 func (r *readiness) lack() error {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/gossip/gossip/agent/internal/registry"
 	"github.com/gossip/gossip/agent/service"
+	"github.com/gossip/gossip/agent/x/suggest"
 )
 
 // checkTagged returns an error if a load balancer uses a service that this member publishes only by a
@@ -24,7 +25,8 @@ func (up *Updater) checkTagged() error {
 		drainedByTag := i.Drain || i.Weight == 0
 		if !defined && !drainedByTag && up.cfg.Uses(i.Name) {
 			return fmt.Errorf("a load balancer uses %s, and cannot confirm the drain of a service from a tag; "+
-				"define the service with 'gossip service init', or drain without -wait", i.Name)
+				"define the service with '%s', or drain without -wait",
+				i.Name, suggest.Command("gossip service init"))
 		}
 	}
 	return nil

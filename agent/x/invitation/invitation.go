@@ -17,6 +17,8 @@ import (
 	"time"
 	"unicode"
 	"unicode/utf8"
+
+	"github.com/gossip/gossip/agent/x/suggest"
 )
 
 // Invitation is the content of an invitation. Printing it shows no secret; use Encode.
@@ -139,7 +141,8 @@ func normalize(text string) string {
 // Is reports whether a text is meant as an invitation, and not as an address. It may be damaged.
 func Is(text string) bool { return invitationPattern().MatchString(normalize(text)) }
 
-const copyAgainHint = "; copy it again, or print it with 'gossip invite' on a member"
+var copyAgainHint = "; copy it again, or print it with '" +
+	suggest.Command("gossip invite") + "' on a member"
 
 var errMistyped = errors.New("the invitation has a wrong, missing or extra character" + copyAgainHint)
 

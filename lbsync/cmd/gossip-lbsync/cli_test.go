@@ -13,6 +13,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/gossip/gossip/agent/x/suggest"
 	"github.com/gossip/gossip/lbsync/internal/lbtest"
 	"github.com/gossip/gossip/lbsync/internal/record"
 )
@@ -92,7 +93,8 @@ func TestUsage(t *testing.T) {
 		{"hold -config x web -for 9000h", 64, "-for is 9000h0m0s; want 1s to 720h0m0s"},
 		{"run -config x -log-format xml", 64, `-log-format is "xml"; want text or json`},
 		{"init caddy", 64, `init cannot set up "caddy"; want haproxy or nginx`},
-		{"init nginx -service web", 64, "init requires -service and -listen, for example: gossip-lbsync init nginx -service web -listen :80"},
+		{"init nginx -service web", 64, "init requires -service and -listen, for example: " +
+			suggest.Command("gossip-lbsync init nginx -service web -listen :80")},
 		{"init nginx -service web -listen 80", 64, `-listen is "80"; want :PORT or IP:PORT, such as :80`},
 		{"init nginx -service a;b -listen :80", 64, `-service is "a;b"; want up to 63 letters, digits, and _ . - beginning with a letter or digit`},
 		{"init nginx -service web -listen :80 -restart", 64, "-restart has no effect on nginx"},

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/gossip/gossip/agent/x/suggest"
 )
 
 const (
@@ -76,7 +78,9 @@ func overview() string {
 		b.WriteString(helpItem(cmd.name+" "+cmd.args, cmd.synopsis))
 	}
 
-	b.WriteString("\n" + targetHelp + "\n'gossip-lbsync help COMMAND' describes a command and its flags. 'man gossip-lbsync' has all.\n" +
+	b.WriteString("\n" + targetHelp + "\n'" +
+		suggest.Command("gossip-lbsync help COMMAND") +
+		"' describes a command and its flags. 'man gossip-lbsync' has all.\n" +
 		"Without -config, the commands read " + packageConfig + ".\n")
 	return b.String() + "\n" + signalsHelp + "\n\n" + exitHelp + "\n"
 }

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/gossip/gossip/agent/x/suggest"
 	"github.com/gossip/gossip/lbsync/internal/control"
 	"github.com/gossip/gossip/lbsync/internal/decide"
 	"github.com/gossip/gossip/lbsync/internal/reconcile"
@@ -77,10 +78,7 @@ func ack(ctx context.Context, in invocation) (int, error) {
 // ackCommand returns the command that allows the held removals of a service. It needs the same rights
 // and the same configuration as the command that prints it.
 func ackCommand(svc reconcile.ServiceStatus, configPaths []string) string {
-	text := fmt.Sprintf("gossip-lbsync ack %s -set %s", svc.Name, svc.HeldSet)
-	if os.Getenv("SUDO_USER") != "" {
-		text = "sudo " + text
-	}
+	text := suggest.After(os.Getenv("SUDO_USER")).Command("gossip-lbsync ack", svc.Name, "-set", svc.HeldSet)
 	if slices.Equal(configPaths, []string{packageConfig}) {
 		return text
 	}

@@ -51,7 +51,7 @@ func TestImports(t *testing.T) {
 					// for the DNS labels of members
 				case "agent/api", "agent/service", "agent/x/buildinfo", "agent/x/errno",
 					"agent/x/filelock", "agent/x/flags", "agent/x/format", "agent/x/guard",
-					"agent/x/logqueue", "agent/x/safefile", "agent/x/textfile":
+					"agent/x/logqueue", "agent/x/safefile", "agent/x/suggest", "agent/x/textfile":
 				case "agent/agenttest/loopback":
 					if pkg != "internal/lbtest" {
 						t.Errorf("%s imports %s: it is for tests only", pkg, imp)

@@ -1,6 +1,10 @@
 package config
 
-import "github.com/hashicorp/hcl/v2"
+import (
+	"github.com/hashicorp/hcl/v2"
+
+	"github.com/gossip/gossip/agent/x/suggest"
+)
 
 // removedSettings no longer exist. They stay errors with a remedy, because ignoring one would change
 // what a load balancer does without notice.
@@ -11,7 +15,8 @@ var removedSettings = []struct {
 }{
 	{in: "guard", name: "flap", isBlock: true, remedy: "remove it, because gossip agents detect flapping members"},
 	{in: "target", name: "state_file", remedy: "remove it, because generated backends have their own state file"},
-	{in: "runtime", name: "keep_manual", remedy: "remove it, and use 'gossip-lbsync drain' or 'gossip-lbsync hold'"},
+	{in: "runtime", name: "keep_manual", remedy: "remove it, and use '" +
+		suggest.Command("gossip-lbsync drain") + "' or '" + suggest.Command("gossip-lbsync hold") + "'"},
 	{in: "runtime", name: "without_file", remedy: "remove it, and alert on the metric lbsync_in_sync"},
 }
 

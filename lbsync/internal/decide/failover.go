@@ -1,6 +1,7 @@
 package decide
 
 import (
+	"github.com/gossip/gossip/agent/x/suggest"
 	"github.com/gossip/gossip/lbsync/internal/desired"
 	"github.com/gossip/gossip/lbsync/internal/instance"
 	"github.com/gossip/gossip/lbsync/internal/pool"
@@ -25,7 +26,8 @@ func (s *service) failover(view View, want desired.Result) *Failover {
 		f.Warning = "the agent runs Serf, so only local servers are used; replace it with a gossip agent"
 	case f.Remote == 0 && !view.Unnamed: // init sets failover also in a cluster without sites
 		f.Warning = "no other site can take over: " + s.cfg.Spec.Published + " has no failover rule, or no site of the rule " +
-			"has a usable instance; see `gossip failover list` and `gossip sites`"
+			"has a usable instance; see `" + suggest.Command("gossip failover list") + "` and `" +
+			suggest.Command("gossip sites") + "`"
 	}
 	return f
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/x/suggest"
 )
 
 // PasswordRemedy repairs a file of twemproxy in which all users can read a password.
@@ -25,7 +26,8 @@ func (l Leak) String() string { return l.Target + " " + l.Text + "; " + l.Remedy
 func leakWarning(leaks []Leak) api.BalancerProblem {
 	p := api.BalancerProblem{Level: api.LevelWarn, Code: codeLeak, Text: leaks[0].Text, Remedy: leaks[0].Remedy}
 	if len(leaks) > 1 {
-		p.Text += fmt.Sprintf(" (`sudo gossip-lbsync status` lists all %d leaks)", len(leaks))
+		p.Text += fmt.Sprintf(" (`%s` lists all %d leaks)",
+			suggest.Command("gossip-lbsync status"), len(leaks))
 	}
 	return p
 }

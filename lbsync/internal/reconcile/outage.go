@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/x/suggest"
 	"github.com/gossip/gossip/lbsync/internal/adapter"
 	"github.com/gossip/gossip/lbsync/internal/config"
 	"github.com/gossip/gossip/lbsync/internal/pool"
@@ -173,7 +174,8 @@ func outageOf(input desiredState, cfg config.Target, services []config.Service, 
 }
 
 func noServers(service string) string {
-	return fmt.Sprintf("service %s has no servers (`sudo gossip-lbsync why %[1]s MEMBER` gives the reason)", service)
+	return fmt.Sprintf("service %s has no servers (`%s` gives the reason)",
+		service, suggest.Command("gossip-lbsync why", service, "MEMBER"))
 }
 
 // updateOutage updates the status, the metrics and the log with the health of the servers. A target

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	gossipapi "github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/x/suggest"
 	"github.com/gossip/gossip/lbsync/internal/adapter"
 	"github.com/gossip/gossip/lbsync/internal/config"
 	"github.com/gossip/gossip/lbsync/internal/pool"
@@ -17,7 +18,7 @@ func TestEmptyService(t *testing.T) {
 	full := desiredSet{set: pool.Service{Name: "web", Servers: []pool.Server{{Name: "a"}}}}
 	services := []config.Service{{Name: "web"}, {Name: "api"}, {Name: "green", Guard: config.Guard{AllowEmpty: true}}, {Name: "other"}}
 	o := desiredState{sets: map[string]desiredSet{"web": full, "api": {}, "green": {}}}
-	const want = "service api has no servers (`sudo gossip-lbsync why api MEMBER` gives the reason)"
+	want := "service api has no servers (`" + suggest.Command("gossip-lbsync why api MEMBER") + "` gives the reason)"
 	for _, cfg := range []config.Target{{HAProxy: &config.HAProxy{}}, {Nginx: &config.Nginx{}}, {Twemproxy: &config.Twemproxy{}}} {
 		if got := emptyOf(o, cfg, services); got != want {
 			t.Errorf("got %q", got)

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/x/suggest"
 	"github.com/gossip/gossip/lbsync/internal/config"
 	"github.com/gossip/gossip/lbsync/internal/desired"
 	"github.com/gossip/gossip/lbsync/internal/requests"
@@ -30,8 +31,9 @@ func (l *Loop) requestProblems(w *worker, s config.Service) (list []api.Balancer
 	}
 
 	name := source.Published(s)
+	why := suggest.Command("gossip why -service", name)
 	remedy := fmt.Sprintf("read the logs of %s, and test what it depends on; "+
-		"`gossip why -service %[1]s` shows each instance", name)
+		"`%s` shows each instance", name, why)
 	newProblem := func(level api.Level, code string) api.BalancerProblem {
 		return api.BalancerProblem{Level: level, Code: code, Target: w.ID(), Services: []string{name}, Remedy: remedy}
 	}
@@ -60,8 +62,8 @@ func (l *Loop) requestProblems(w *worker, s config.Service) (list []api.Balancer
 			p.Node = srv.Member
 			p.Text = fmt.Sprintf("%s gets 5xx or no answer for over 5%% of the requests to %s on %s",
 				w.ID(), name, srv.Member)
-			p.Remedy = fmt.Sprintf("read the log of %s on %s; `gossip why -service %[1]s` shows each instance",
-				name, srv.Member)
+			p.Remedy = fmt.Sprintf("read the log of %s on %s; `%s` shows each instance",
+				name, srv.Member, why)
 			list = append(list, p)
 		}
 	}

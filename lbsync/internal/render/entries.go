@@ -10,6 +10,7 @@ import (
 	"text/template/parse"
 
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/x/suggest"
 	"github.com/gossip/gossip/lbsync/internal/adapter"
 )
 
@@ -29,7 +30,8 @@ func (t *Template) entryFuncs() template.FuncMap {
 		"entry": func(key string) (string, error) {
 			value, ok := get(key)
 			if !ok {
-				return "", fmt.Errorf("the key %q does not exist; create it with sudo gossip kv put, or use entryOr", key)
+				return "", fmt.Errorf("the key %q does not exist; create it with %s, or use entryOr",
+					key, suggest.Command("gossip kv put"))
 			}
 			return value, nil
 		},

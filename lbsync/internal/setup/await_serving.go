@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/gossip/gossip/agent/x/suggest"
 	"github.com/gossip/gossip/lbsync/internal/config"
 	"github.com/gossip/gossip/lbsync/internal/haproxy/cli"
 	"github.com/gossip/gossip/lbsync/internal/pool"
@@ -198,9 +199,9 @@ func (r *run) checkSpeaksHTTP(ctx context.Context, s pool.Service) (err error) {
 
 // remedy returns what to check if the load balancer reaches no server, although this process does.
 func (f facts) remedy() string {
-	general := "check that the service answers HTTP; see: sudo gossip-lbsync status"
+	general := "check that the service answers HTTP; see: " + suggest.Command("gossip-lbsync status")
 	if f.Mode == modeTCP || f.Mode == modeGRPC {
-		general = "see: sudo gossip-lbsync status"
+		general = "see: " + suggest.Command("gossip-lbsync status")
 	}
 	if mode, _ := fs.ReadFile(f.files, "sys/fs/selinux/enforce"); strings.TrimSpace(string(mode)) != "1" {
 		return general

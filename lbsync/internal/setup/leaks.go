@@ -7,6 +7,7 @@ import (
 	"os"
 	"strings"
 
+	"github.com/gossip/gossip/agent/x/suggest"
 	"github.com/gossip/gossip/lbsync/internal/config"
 	"github.com/gossip/gossip/lbsync/internal/reconcile"
 	"github.com/gossip/gossip/lbsync/internal/twemproxy"
@@ -85,7 +86,7 @@ func headerLeak(t config.Target, backend string, at netip.AddrPort) reconcile.Le
 // initCommand returns the command that sets a backend or upstream up, without -listen.
 func initCommand(t config.Target, backend string) string {
 	service := serviceOf(t, backend)
-	command := fmt.Sprintf("sudo gossip-lbsync init %s -service %s", t.Kind, service)
+	command := suggest.Command("gossip-lbsync init", string(t.Kind), "-service", service)
 	if backend != service {
 		command += " -name " + backend
 	}

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/gossip/gossip/agent/x/suggest"
 	"github.com/gossip/gossip/lbsync/internal/config"
 	"github.com/gossip/gossip/lbsync/internal/reconcile"
 )
@@ -65,7 +66,7 @@ func TestEarlierPortPassesHeaders(t *testing.T) {
 	for kind, path := range map[string]string{"haproxy": mainFile, "nginx": webSite} {
 		for _, repair := range []Request{{}, api, {TrustedProxies: []string{"203.0.113.0/24"}}} {
 			h := withEarlierPort(t, kind)
-			h.leaks("run `sudo gossip-lbsync init " + kind + " -service web -listen :80`")
+			h.leaks("run `" + suggest.Command("gossip-lbsync init", kind, "-service web -listen :80") + "`")
 			h.apply(repair)
 			h.leaks()
 			if kind == "nginx" {

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/gossip/gossip/agent/x/suggest"
 	"github.com/gossip/gossip/lbsync/internal/config"
 	"github.com/gossip/gossip/lbsync/internal/source"
 )
@@ -191,7 +192,8 @@ func (r *run) remove(ctx context.Context) error {
 func (r *run) withdraw(ctx context.Context) {
 	if err := source.Withdraw(ctx, r.cfg); err != nil {
 		r.say("Warning: deploys may still wait for this load balancer: %v\n"+
-			"Run this on any member, with the name of this one: sudo gossip service forget-balancer NODE", err)
+			"Run this on any member, with the name of this one: %s",
+			err, suggest.Command("gossip service forget-balancer NODE"))
 	}
 }
 
@@ -274,7 +276,8 @@ func (r *run) releaseBackend(ctx context.Context) error {
 			c.next = r.generated.next
 			return r.write(c)
 		case slices.Contains(r.backendNames(c.old), r.Name):
-			return fmt.Errorf("the running gossip-lbsync has not removed %s from %s; see: sudo gossip-lbsync status", r.Name, c.path)
+			return fmt.Errorf("the running gossip-lbsync has not removed %s from %s; see: %s",
+				r.Name, c.path, suggest.Command("gossip-lbsync status"))
 		case r.runningArgv == nil:
 			return nil // the load balancer does not run, so it cannot get in sync
 		}

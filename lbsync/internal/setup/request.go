@@ -12,6 +12,7 @@ import (
 	"time"
 	"unicode"
 
+	"github.com/gossip/gossip/agent/x/suggest"
 	"github.com/gossip/gossip/lbsync/internal/config"
 )
 
@@ -61,8 +62,8 @@ func (r *Request) Check() error {
 	case r.Service == "" && (r.Remove || len(r.Hosts) > 0):
 		return errors.New("init requires -service")
 	case r.Service == "" || (r.Listen == "" && !r.Remove):
-		return fmt.Errorf("init requires -service and -listen, for example: "+
-			"gossip-lbsync init %s -service web -listen :80", r.Kind)
+		return fmt.Errorf("init requires -service and -listen, for example: %s",
+			suggest.Command("gossip-lbsync init", string(r.Kind), "-service web -listen :80"))
 	case r.Restart && r.Kind != config.KindHAProxy:
 		return errors.New("-restart has no effect on nginx")
 	case r.TakeOver && r.Kind != config.KindNginx:

@@ -5,6 +5,8 @@ import (
 	"net/netip"
 	"reflect"
 	"slices"
+
+	"github.com/gossip/gossip/agent/x/suggest"
 )
 
 // This file decides which backend gets each host name of a port. haproxy_frontend.go and
@@ -115,9 +117,9 @@ func (f front) with(r Request, cert keyPair) (front, error) {
 		case i < 0:
 			f.routes = append(f.routes, next)
 		case f.routes[i].backend != r.Name:
-			return f, fmt.Errorf("%s gets the requests for %s; "+
-				"first run: sudo gossip-lbsync init %[3]s -service %[1]s -host %[2]s -remove",
-				f.routes[i].backend, host, r.Kind)
+			other := f.routes[i].backend
+			return f, fmt.Errorf("%s gets the requests for %s; first run: %s", other, host,
+				suggest.Command("gossip-lbsync init", string(r.Kind), "-service", other, "-host", host, "-remove"))
 		case next.secure(): // without -cert, the name keeps its certificate
 			f.routes[i] = next
 		}

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent/x/errno"
+	"github.com/gossip/gossip/agent/x/suggest"
 	"github.com/gossip/gossip/lbsync/internal/config"
 	"github.com/gossip/gossip/lbsync/internal/control"
 	"github.com/gossip/gossip/lbsync/internal/decide"
@@ -105,7 +106,8 @@ func (r *run) planGenerated(ctx context.Context) error {
 }
 
 func noInstances(st decide.Status) error {
-	reasons := []string{cmp.Or(st.Waiting, "check its name, and the health checks of its instances, with: gossip status")}
+	reasons := []string{cmp.Or(st.Waiting, "check its name, and the health checks of its instances, with: "+
+		suggest.Command("gossip status"))}
 	for _, r := range st.Refused {
 		reasons = append(reasons, fmt.Sprintf("%q is ignored: %s", r.Member, r.Reason))
 	}

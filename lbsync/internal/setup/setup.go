@@ -29,6 +29,7 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent/x/filelock"
+	"github.com/gossip/gossip/agent/x/suggest"
 	"github.com/gossip/gossip/lbsync/internal/config"
 	"github.com/gossip/gossip/lbsync/internal/control"
 	"github.com/gossip/gossip/lbsync/internal/reconcile"
@@ -118,7 +119,8 @@ func (r *run) run(ctx context.Context) error {
 		return err
 	}
 	if !r.daemonRuns && !r.daemonUnit.found {
-		r.say("To keep its servers up to date, run: sudo gossip-lbsync run -config %s", r.Config)
+		r.say("To keep its servers up to date, run: %s",
+			suggest.Command("gossip-lbsync run -config", r.Config))
 	}
 	return nil
 }

@@ -76,7 +76,7 @@ func TestImportsFromAgent(t *testing.T) {
 		agent + "/api", agent + "/x/agentstatus", agent + "/client", agent + "/service",
 		agent + "/x/buildinfo", agent + "/x/format", agent + "/x/gate", agent + "/x/guard",
 		agent + "/x/invitation", agent + "/x/safefile", agent + "/x/textfile",
-		agent + "/x/failing", agent + "/x/hostwait",
+		agent + "/x/failing", agent + "/x/hostwait", agent + "/x/suggest",
 	}
 	for _, p := range list(t, module+"/...") {
 		for _, path := range p.Imports {

@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/terraform-plugin-framework/schema/validator"
 	"github.com/hashicorp/terraform-plugin-framework/types"
 
+	"github.com/gossip/gossip/agent/x/suggest"
 	"github.com/gossip/gossip/terraform-provider/internal/membership"
 	"github.com/gossip/gossip/terraform-provider/internal/session"
 )
@@ -64,7 +65,8 @@ func (m *forceLeaveModel) invoke(ctx context.Context, sh *shared, _ func(string)
 	switch {
 	case !listed:
 		diags.AddWarning(fmt.Sprintf("The member %q is unknown", name),
-			"The agent lists no member with this name. Check the name with `gossip members`.")
+			"The agent lists no member with this name. Check the name with `"+
+				suggest.Command("gossip members")+"`.")
 	case member.Status == membership.Alive:
 		diags.AddWarning(fmt.Sprintf("The member %q may rejoin", name),
 			"It was listed as alive. If its agent still runs, stop it, and invoke the action again.")

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/x/suggest"
 )
 
 // A handler can print any part of its payload or value in any encoding, and Terraform does not tell a
@@ -27,6 +28,7 @@ func concealRollout(r *api.Rollout) {
 		conceal(&r.Members[i].Error)
 	}
 	if len(r.Warnings) > 0 {
-		r.Warnings = []string{fmt.Sprintf("warnings are not shown for a write-only value; run `gossip rollout status %s`", r.Key)}
+		r.Warnings = []string{fmt.Sprintf("warnings are not shown for a write-only value; run `%s`",
+			suggest.Command("gossip rollout status", r.Key))}
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"regexp"
+	"strconv"
 	"strings"
 
 	"github.com/hashicorp/terraform-plugin-framework/diag"
@@ -13,6 +14,7 @@ import (
 	"github.com/hashicorp/terraform-plugin-framework/resource"
 	"github.com/hashicorp/terraform-plugin-framework/types"
 
+	"github.com/gossip/gossip/agent/x/suggest"
 	"github.com/gossip/gossip/agent/x/textfile"
 	"github.com/gossip/gossip/terraform-provider/internal/session"
 )
@@ -26,7 +28,8 @@ func (m deployModel) checkFiles() error {
 	case serviceKeyText.MatchString(m.KeyFile.ValueString() + m.FilesDir.ValueString()):
 		return errors.New("`key_file` and `files_dir` take paths; the key itself would be in the plan and in the state")
 	case known(m.FilesDir) && m.KeyFile.IsNull(), known(m.KeyFile) && m.FilesDir.IsNull():
-		return errors.New("set both `files_dir` and `key_file`, or neither; `gossip service keygen` writes a key")
+		return errors.New("set both `files_dir` and `key_file`, or neither; `" +
+			suggest.Command("gossip service keygen") + "` writes a key")
 	}
 	return nil
 }
@@ -124,9 +127,11 @@ func (m deployModel) logText(result session.DeployResult) string {
 		place = "\n\nFor more, read " + result.Log.File + " on that host as root."
 	}
 	if result.Files != "" {
+		repeat := suggest.Command("gossip deploy", result.Service, result.Release,
+			"-files", strconv.Quote(m.FilesDir.ValueString()),
+			"-key-file", strconv.Quote(m.KeyFile.ValueString()), "-show-log")
 		return printable(fmt.Sprintf("\n\nThe log on %s is not shown, because it can contain secrets. "+
-			"This command repeats the deploy, and shows it:\n\n  gossip deploy %s %s -files %q -key-file %q -show-log%s",
-			result.Log.Host, result.Service, result.Release, m.FilesDir.ValueString(), m.KeyFile.ValueString(), place))
+			"This command repeats the deploy, and shows it:\n\n  %s%s", result.Log.Host, repeat, place))
 	}
 
 	// Terraform does not wrap indented lines.

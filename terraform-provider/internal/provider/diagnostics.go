@@ -8,6 +8,7 @@ import (
 
 	"github.com/hashicorp/terraform-plugin-framework/diag"
 
+	"github.com/gossip/gossip/agent/x/suggest"
 	"github.com/gossip/gossip/terraform-provider/internal/membership"
 	"github.com/gossip/gossip/terraform-provider/internal/session"
 
@@ -78,7 +79,8 @@ func explain(err error) string {
 		text += "\n\nCheck the agent and its network. If the member list is correct, relax " +
 			"`guard`."
 	case errors.As(err, &site):
-		text += "\n\nCheck the link with `gossip sites`. To accept a list that may be old or " +
+		text += "\n\nCheck the link with `" +
+			suggest.Command("gossip sites") + "`. To accept a list that may be old or " +
 			"empty, set `guard = { refuse_isolated = false }`."
 	}
 	return text

@@ -13,6 +13,7 @@ import (
 	"github.com/gossip/gossip/agent/agenttest/loopback"
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/client"
+	"github.com/gossip/gossip/agent/x/suggest"
 )
 
 func TestDeployLife(t *testing.T) {
@@ -21,7 +22,7 @@ func TestDeployLife(t *testing.T) {
 	d.configure("latest", "")
 	d.expect("plan", "Error: The deploy is not valid", `"latest" is no release`)
 	d.configure("v1", `wait_for_hosts = "0s"`)
-	d.expect(applyNow, "Error: The deploy has not succeeded", "sudo gossip service init web")
+	d.expect(applyNow, "Error: The deploy has not succeeded", suggest.Command("gossip service init web"))
 
 	// The services appear while the apply waits.
 	d.configure("v1", "min_hosts = 2")

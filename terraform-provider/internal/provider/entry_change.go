@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/terraform-plugin-framework/types"
 
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/x/suggest"
 	"github.com/gossip/gossip/terraform-provider/internal/session"
 )
 
@@ -66,7 +67,9 @@ func (r *entryResource) reviewRollouts(ctx context.Context, entry api.Entry, dia
 	unfinished := list[i]
 	diags.AddWarning(fmt.Sprintf("A rollout of the entry %q has not ended", key), fmt.Sprintf("Rollout %s is %s, and %d of %d "+
 		"members are updated. If the configuration has another value, the apply ends that rollout. For details, run "+
-		"`gossip rollout status %s`.", unfinished.ID, unfinished.State, unfinished.Updated, unfinished.Total, key))
+		"`%s`.",
+		unfinished.ID, unfinished.State, unfinished.Updated, unfinished.Total,
+		suggest.Command("gossip rollout status", key)))
 	return unfinished.ID
 }
 
@@ -81,7 +84,8 @@ func (r *entryResource) warnFailedHandlers(ctx context.Context, entry api.Entry,
 	if lines := handlerLines(status.Members, func(h api.KVHandler) bool { return h.State != entryHandlerDone }); lines != "" {
 		diags.AddWarning(fmt.Sprintf("Handlers have not succeeded with the present value of %q", entry.Key), fmt.Sprintf(
 			"These members may still run another value, such as that of a rollout that has failed:%s\n\nIf a handler fails, repair "+
-				"the cause, or apply a value that works. For details, run `gossip kv status %s`.", lines, entry.Key))
+				"the cause, or apply a value that works. For details, run `%s`.",
+			lines, suggest.Command("gossip kv status", entry.Key)))
 	}
 }
 
@@ -288,7 +292,8 @@ func (c *entryChange) endOtherRollout(ctx context.Context, plannedID string) boo
 	}
 	if err != nil {
 		c.diags.AddError("Members may run another value than the configuration", explain(err)+
-			"\n\nFor details, run `gossip rollout status "+c.write.Key+"`. Then apply again.")
+			"\n\nFor details, run `"+
+			suggest.Command("gossip rollout status", c.write.Key)+"`. Then apply again.")
 		return false
 	}
 	c.diags.AddWarning(fmt.Sprintf("A rollout of %q was aborted", c.write.Key),

@@ -23,6 +23,7 @@ import (
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/x/failing"
+	"github.com/gossip/gossip/agent/x/suggest"
 	"github.com/gossip/gossip/terraform-provider/internal/validate"
 )
 
@@ -224,11 +225,11 @@ func (c *entryChange) rollOut(ctx context.Context) api.Rollout {
 	case err != nil:
 		diags.AddError("The result of the rollout is not known", explain(err)+"\n\nThe agent continues the rollout, and "+
 			"the state keeps the earlier value. Apply again to wait for the result. To return, apply the earlier value, or run "+
-			"`gossip rollout abort "+write.Key+"`.")
+			"`"+suggest.Command("gossip rollout abort", write.Key)+"`.")
 	case rollout.State != api.RolloutPromoted:
 		summary, advice := rolloutFailure(rollout)
 		diags.AddError(summary, explain(errors.New("cause: "+rollout.Reason+notes))+"\n\n"+advice+
-			" For details, run `gossip rollout status "+write.Key+"`.")
+			" For details, run `"+suggest.Command("gossip rollout status", write.Key)+"`.")
 	case notes != "":
 		diags.AddWarning(fmt.Sprintf("The rollout of %q could not verify all members", write.Key), explain(fmt.Errorf(
 			"the value was promoted, and %d of %d members were updated:%s", rollout.Updated, rollout.Total, notes)))
@@ -243,8 +244,8 @@ func describeRolloutTimeout(rollout api.Rollout, timeoutErr error) error {
 	case rollout.NoDriver:
 		return nil
 	case rollout.NeedsApproval:
-		return fmt.Errorf("wave %d was not approved within the timeout; to approve it, run `gossip rollout resume %s`",
-			rollout.Wave, rollout.ID)
+		return fmt.Errorf("wave %d was not approved within the timeout; to approve it, run `%s`",
+			rollout.Wave, suggest.Command("gossip rollout resume", rollout.ID))
 	case rollout.ID != "":
 		return fmt.Errorf("%d of %d members were updated within the timeout", rollout.Updated, rollout.Total)
 	}
@@ -262,7 +263,8 @@ func rolloutFailure(r api.Rollout) (summary, advice string) {
 		return "The rollout was ended by another write", "All members get the value of that write. Plan again and check the difference."
 	case r.State == api.RolloutPaused:
 		return "The rollout is paused", stable + ", and some members may run the new one. " +
-			"Run `gossip rollout resume " + r.ID + "` or `gossip rollout abort " + r.ID + "`, and apply again."
+			"Run `" + suggest.Command("gossip rollout resume", r.ID) + "` or `" +
+			suggest.Command("gossip rollout abort", r.ID) + "`, and apply again."
 	case r.StableVersion == 0:
 		return "The rollout was withdrawn", stable + ", so members may still run the new one. Apply a value that works."
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/hashicorp/terraform-plugin-framework/diag"
 
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/x/suggest"
 )
 
 // This file has the warnings after a write of an entry has succeeded.
@@ -21,7 +22,8 @@ var lacksEntry = map[string]string{
 
 // adviceKVStatus says where to find what a diagnostic omits.
 func adviceKVStatus(key string) string {
-	return "For details and the output of handlers, run `gossip kv status " + key + "`."
+	return "For details and the output of handlers, run `" +
+		suggest.Command("gossip kv status", key) + "`."
 }
 
 // addEntryWarnings names the members that lack this version of an entry, or whose handlers have

@@ -16,6 +16,7 @@ import (
 	"github.com/hashicorp/terraform-plugin-framework/types"
 
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/x/suggest"
 	"github.com/gossip/gossip/terraform-provider/internal/session"
 	"github.com/gossip/gossip/terraform-provider/internal/validate"
 )
@@ -167,7 +168,7 @@ func (sh *shared) fireAnyway(ctx context.Context, timeout time.Duration, event f
 	case errors.Is(err, session.ErrUnconfirmed):
 		event.diags.AddWarning(fmt.Sprintf("The event %q may not have reached other members", event.Name),
 			"The agent has fired it, but cannot collect receipts, as when it is isolated or has not joined. "+
-				"Check it with `gossip status`. "+advice)
+				"Check it with `"+suggest.Command("gossip status")+"`. "+advice)
 	default:
 		return node, response, err
 	}
@@ -198,8 +199,8 @@ func isOnlySlow(receipt api.EventReceipt) bool {
 	})
 }
 
-const adviceWhy = "The output of a handler is in the log of the agent on that member, as in " +
-	"`journalctl -u gossip`. For other causes, run `gossip why NODE`."
+var adviceWhy = "The output of a handler is in the log of the agent on that member, as in " +
+	"`journalctl -u gossip`. For other causes, run `" + suggest.Command("gossip why NODE") + "`."
 
 // warnUnhandled names the members that did not handle an event, although its firing has succeeded.
 func warnUnhandled(diags *diag.Diagnostics, event string, response api.EventReceiptsResponse) {

@@ -14,6 +14,7 @@ import (
 	"github.com/hashicorp/terraform-plugin-framework/resource/schema"
 	"github.com/hashicorp/terraform-plugin-framework/types"
 
+	"github.com/gossip/gossip/agent/x/suggest"
 	"github.com/gossip/gossip/terraform-provider/internal/session"
 )
 
@@ -148,7 +149,8 @@ func (r *clusterResource) checkKey(ctx context.Context, plan *clusterModel, diag
 	case nodes[id.ValueString()] == 0:
 		diags.AddAttributeWarning(path.Root("invitation"), fmt.Sprintf("The cluster %s does not use the key of its invitation", name),
 			"Unless this apply rotates the key with gossip_primary_key, the invitation is outdated, and new or replaced "+
-				"hosts cannot join. Set `key` of the gossip_invitation to the primary key that `sudo gossip keys ls` shows.")
+				"hosts cannot join. Set `key` of the gossip_invitation to the primary key that `"+
+				suggest.Command("gossip keys ls")+"` shows.")
 	}
 }
 

@@ -20,6 +20,7 @@ import (
 	"github.com/hashicorp/terraform-plugin-framework/types"
 
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/x/suggest"
 	"github.com/gossip/gossip/terraform-provider/internal/membership"
 	"github.com/gossip/gossip/terraform-provider/internal/session"
 )
@@ -250,7 +251,7 @@ func (r *deployResource) deploy(
 		return true
 	}
 
-	details := "For details, run `gossip deploy " + req.Service + "`."
+	details := "For details, run `" + suggest.Command("gossip deploy", req.Service) + "`."
 	if ctx.Err() == nil {
 		diags.AddError("The deploy has not succeeded", explain(err)+plan.logText(result)+"\n\n"+details)
 		return false

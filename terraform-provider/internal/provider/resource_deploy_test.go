@@ -9,6 +9,7 @@ import (
 	"github.com/gossip/gossip/agent/agenttest/loopback"
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/client"
+	"github.com/gossip/gossip/agent/x/suggest"
 )
 
 func deployWithCore(t *testing.T) (deployed, *core) {
@@ -26,7 +27,7 @@ func TestDeployFollowsTheConfiguration(t *testing.T) {
 	t.Parallel()
 	d, c := deployWithCore(t)
 	c.planFails(releaseOf("latest", "0s"), `"latest" is no release`)
-	c.applyFails(releaseOf("v1", "0s")+`, "wait_for_hosts": "0s"`, "sudo gossip service init web")
+	c.applyFails(releaseOf("v1", "0s")+`, "wait_for_hosts": "0s"`, suggest.Command("gossip service init web"))
 
 	// The apply waits for a service, and then for enough hosts.
 	const impatient = `, "min_hosts": 2, "timeouts": {"create": "1s"}`

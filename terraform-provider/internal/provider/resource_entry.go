@@ -22,6 +22,7 @@ import (
 	"github.com/hashicorp/terraform-plugin-framework/types"
 
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/x/suggest"
 	"github.com/gossip/gossip/terraform-provider/internal/membership"
 	"github.com/gossip/gossip/terraform-provider/internal/session"
 	"github.com/gossip/gossip/terraform-provider/internal/validate"
@@ -428,7 +429,8 @@ func (r *entryResource) Delete(ctx context.Context, req resource.DeleteRequest, 
 	switch {
 	case errors.Is(err, api.ErrProtected) && !evenProtected:
 		resp.Diagnostics.AddWarning(fmt.Sprintf("The protected entry %q was not deleted", key), fmt.Sprintf("The entry stays in the "+
-			"cluster. If no other resource has it, delete it with `gossip kv unprotect %s` and `gossip kv rm %[1]s`.", key))
+			"cluster. If no other resource has it, delete it with `%s` and `%s`.",
+			suggest.Command("gossip kv unprotect", key), suggest.Command("gossip kv rm", key)))
 	case err != nil:
 		addError(&resp.Diagnostics, "The entry could not be deleted", err)
 		// Save the present version: Terraform can plan the next destroy from this state, without

@@ -25,6 +25,7 @@ import (
 	"github.com/hashicorp/terraform-plugin-framework/types"
 
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/x/suggest"
 	"github.com/gossip/gossip/terraform-provider/internal/membership"
 	"github.com/gossip/gossip/terraform-provider/internal/session"
 )
@@ -373,7 +374,8 @@ func (r *externalServiceResource) Delete(ctx context.Context, req resource.Delet
 func (r *externalServiceResource) ImportState(ctx context.Context, req resource.ImportStateRequest, resp *resource.ImportStateResponse) {
 	node, id, _ := strings.Cut(req.ID, "/")
 	if node == "" || id == "" {
-		resp.Diagnostics.AddError("The import ID is not valid", "Write NODE/ID, such as rds-1/db. `gossip service ls -all` lists both.")
+		resp.Diagnostics.AddError("The import ID is not valid", "Write NODE/ID, such as rds-1/db. `"+
+			suggest.Command("gossip service ls -all")+"` lists both.")
 		return
 	}
 	resp.Diagnostics.Append(resp.State.SetAttribute(ctx, path.Root("node"), node)...)

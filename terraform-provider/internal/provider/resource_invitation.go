@@ -18,6 +18,7 @@ import (
 	"github.com/hashicorp/terraform-plugin-framework/types"
 
 	"github.com/gossip/gossip/agent/x/invitation"
+	"github.com/gossip/gossip/agent/x/suggest"
 	"github.com/gossip/gossip/agent/x/textfile"
 	"github.com/gossip/gossip/terraform-provider/internal/keyid"
 	"github.com/gossip/gossip/terraform-provider/internal/session"
@@ -103,7 +104,7 @@ func (r *invitationResource) ModifyPlan(ctx context.Context, req resource.Modify
 	if r.planDestroy(ctx, req, resp, &state) {
 		resp.Diagnostics.AddWarning(fmt.Sprintf("This plan discards the key of the cluster %s", state.Cluster),
 			"A new gossip_invitation has another key, so its hosts cannot join this cluster. While the cluster "+
-				"runs, you can import the output of `gossip invite`.")
+				"runs, you can import the output of `"+suggest.Command("gossip invite")+"`.")
 		return
 	}
 
@@ -124,7 +125,8 @@ func (r *invitationResource) ModifyPlan(ctx context.Context, req resource.Modify
 		resp.Diagnostics.AddAttributeError(path.Root("cluster"), "The name of a cluster cannot be changed", fmt.Sprintf(
 			"Hosts with the name %s could not join the cluster %s. Restore the name. For another cluster, add another "+
 				"gossip_invitation. If the running cluster has the new name, remove this resource with "+
-				"`terraform state rm`, and import the output of `gossip invite`.", plan.Cluster, state.Cluster))
+				"`terraform state rm`, and import the output of `%s`.",
+			plan.Cluster, state.Cluster, suggest.Command("gossip invite")))
 		return
 	}
 	if !plan.Key.Equal(state.Key) {

@@ -26,6 +26,7 @@ import (
 
 	"github.com/gossip/gossip/agent/service"
 	"github.com/gossip/gossip/agent/x/format"
+	"github.com/gossip/gossip/agent/x/suggest"
 	"github.com/gossip/gossip/terraform-provider/internal/session"
 	"github.com/gossip/gossip/terraform-provider/internal/tagowner"
 	"github.com/gossip/gossip/terraform-provider/internal/validate"
@@ -370,7 +371,8 @@ func warnRemaining(node string, left []string, diags *diag.Diagnostics) {
 	if len(left) > 0 {
 		diags.AddWarning("Some tags were kept on the agent", fmt.Sprintf("%s still has %s. These "+
 			"tags existed before the resource, or were changed by something else. To delete "+
-			"them, run `gossip tags -delete KEY`.", node, strings.Join(left, ", ")))
+			"them, run `%s`.", node, strings.Join(left, ", "),
+			suggest.Command("gossip tags -delete KEY")))
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/client"
 	"github.com/gossip/gossip/agent/x/hostwait"
+	"github.com/gossip/gossip/agent/x/suggest"
 )
 
 // This file waits for the agent and for min_hosts, and then deploys. Its test is TestDeployLife in
@@ -82,7 +83,8 @@ func (a *Agent) Deploy(
 	case plannedFiles == "":
 		// A request without files for the release that already runs leaves its files in place.
 		err = fmt.Errorf("the hosts keep %s with its files, but the configuration has none; set `files_dir` and `key_file`. "+
-			"If this is the first release with files, `gossip deploy %s -undo` removes them", req.Release, req.Service)
+			"If this is the first release with files, `%s` removes them",
+			req.Release, suggest.Command("gossip deploy", req.Service, "-undo"))
 	default:
 		err = errors.New("the files have changed as the deploy began, so the hosts have other files than the plan; plan again")
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/client"
+	"github.com/gossip/gossip/agent/x/suggest"
 	"github.com/gossip/gossip/terraform-provider/internal/tagowner"
 )
 
@@ -137,16 +138,19 @@ func (e *Error) Hint() string {
 			"`tls_server_name` (expected name), and `client_cert_...` and `client_key_...` " +
 			"(client certificate). The address must be the `rpc_tls_addr` of the agent."
 	case errors.As(e.Err, &risks):
-		hint := "Wait until the failed nodes are back, or run `gossip force-leave NAME` for " +
+		hint := "Wait until the failed nodes are back, or run `" +
+			suggest.Command("gossip force-leave NAME") + "` for " +
 			"nodes that will not return. Start nodes without a keyring file with `keyring_file`. " +
 			"Then apply again. "
 		if risks.Command == api.CommandRemoveKey {
 			// Setting require_all would not help: a key that is being replaced keeps its old value.
-			return hint + "To ignore these nodes, run `gossip keys -force -remove KEY` first."
+			return hint + "To ignore these nodes, run `" +
+				suggest.Command("gossip keys -force -remove KEY") + "` first."
 		}
 		return hint + "To ignore these nodes, set `require_all = false`."
 	case errors.As(e.Err, &nodes):
-		return "Check these nodes with `gossip members` and `gossip keys -list`, and apply " +
+		return "Check these nodes with `" + suggest.Command("gossip members") + "` and `" +
+			suggest.Command("gossip keys -list") + "`, and apply " +
 			"again. Completed changes are kept."
 	case errors.Is(e.Err, ErrEncryptionOff):
 		return "Start the agents with a key: set `encrypt` or `keyring_file` in their " +
@@ -162,7 +166,8 @@ func (e *Error) Hint() string {
 	case errors.Is(e.Err, context.Canceled):
 		return "The run was interrupted."
 	case errors.As(e.Err, &waiting), errors.Is(e.Err, api.ErrTokenUnchecked):
-		return "Run `gossip doctor` on the host of the agent. If its cluster only needs more time, increase " +
+		return "Run `" + suggest.Command("gossip doctor") +
+			"` on the host of the agent. If its cluster only needs more time, increase " +
 			"`timeouts`. If a gossip_join or gossip_cluster gives the agent its cluster, add that resource to `depends_on`."
 	case errors.As(e.Err, &early):
 		return "The agent is not ready. If a gossip_join of this configuration joins it, add that resource to " +
@@ -174,10 +179,12 @@ func (e *Error) Hint() string {
 	case errors.Is(e.Err, client.ErrAuth) && strings.Contains(e.Addr, "ssh://"):
 		return "Without a token, the SSH user must be in the `admin_group` of the agent. After `gossip init` or `gossip join`, " +
 			"that is the group gossip: run `sudo usermod -aG gossip USER` on that host. Or set `token` in the provider block, " +
-			"or GOSSIP_RPC_AUTH, to a token whose level and scope allow the request. `gossip token ls` shows them."
+			"or GOSSIP_RPC_AUTH, to a token whose level and scope allow the request. `" +
+			suggest.Command("gossip token ls") + "` shows them."
 	case errors.Is(e.Err, client.ErrAuth):
 		return "Set `token` in the provider block, or GOSSIP_RPC_AUTH, to the `rpc_auth` of the " +
-			"agent, or to a token whose level and scope allow the request. `gossip token ls` shows them. " +
+			"agent, or to a token whose level and scope allow the request. `" +
+			suggest.Command("gossip token ls") + "` shows them. " +
 			"Events, for example, require the level operate."
 	case errors.As(e.Err, &refusal):
 		return "The agent rejected the request."

@@ -9,6 +9,7 @@ import (
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/client"
 	"github.com/gossip/gossip/agent/x/agentstatus"
+	"github.com/gossip/gossip/agent/x/suggest"
 	"github.com/gossip/gossip/terraform-provider/internal/poll"
 )
 
@@ -27,7 +28,8 @@ func (a *Agent) Found(ctx context.Context, cluster, store string) (founded bool,
 		}
 		if got := status.Store.ID; got != store {
 			return finalError{fmt.Errorf("the agent has the store %q, so it was not started with this invitation, which has %q; "+
-				"for a cluster that runs already, import the output of `gossip invite`", got, store)}
+				"for a cluster that runs already, import the output of `%s`",
+				got, store, suggest.Command("gossip invite"))}
 		}
 
 		resp, err := c.ClusterFound(ctx, api.ClusterFoundRequest{})

@@ -7,6 +7,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/cluster/doctor"
 	"github.com/gossip/gossip/agent/internal/system/codes"
 	"github.com/gossip/gossip/agent/internal/system/phrase"
+	"github.com/gossip/gossip/agent/x/suggest"
 )
 
 // addMembers adds one problem for all failed members, and one for all flapping members.
@@ -39,7 +40,7 @@ func (l *List) addMembers(members []api.Member) {
 
 	slices.Sort(flapping)
 	if len(flapping) > 0 {
-		remedy := RunAdvice("why", flapping[0], "NAME")
+		remedy := RunAdvice(suggest.Command("gossip why", phrase.Argument(flapping[0], "NAME")))
 		f := NewFinding(api.LevelWarn, codes.MembersFlapping, checkMembers, remedy, "flapping: %s", phrase.Some(flapping))
 		l.addAbout(flapping, "is flapping", "are flapping", f)
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/system/phrase"
 	"github.com/gossip/gossip/agent/service"
 	"github.com/gossip/gossip/agent/x/agentstatus"
+	"github.com/gossip/gossip/agent/x/suggest"
 )
 
 // Facts are the answers of one agent. An answer that could not be read is the zero value.
@@ -117,10 +118,8 @@ func NewFinding(level api.Level, code, check, remedy, format string, args ...any
 	return api.Finding{Check: check, Level: level, Code: code, Text: fmt.Sprintf(format, args...), Remedy: remedy}
 }
 
-// RunAdvice returns the remedy that is one command, with an argument from the cluster.
-func RunAdvice(command, argument, placeholder string) string {
-	return "run `gossip " + command + " " + phrase.Argument(argument, placeholder) + "`"
-}
+// RunAdvice returns the remedy that is one command.
+func RunAdvice(command string) string { return "run `" + command + "`" }
 
 // addAbout adds a finding about members. one and several continue the title after "1 member" and "2 members".
 func (l *List) addAbout(names []string, one, several string, f api.Finding) {
@@ -145,7 +144,7 @@ func (l *List) addSites(f Facts) {
 	}
 
 	for _, a := range f.Failover.Active {
-		remedy := RunAdvice("why -service", a.Service, "NAME")
+		remedy := RunAdvice(suggest.Command("gossip why -service", phrase.Argument(a.Service, "NAME")))
 		found := NewFinding(api.LevelWarn, codes.FailedOver, "failover", remedy,
 			"the clients of %s get the instances in %s", a.Service, a.Site)
 		l.Add(fmt.Sprintf("service %s has failed over to %s", a.Service, a.Site), "", found)

@@ -9,7 +9,9 @@ import (
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/system/codes"
+	"github.com/gossip/gossip/agent/internal/system/phrase"
 	"github.com/gossip/gossip/agent/service"
+	"github.com/gossip/gossip/agent/x/suggest"
 )
 
 // Instances returns the instances on members that have not left, by service and sorted by member.
@@ -58,7 +60,7 @@ func (l *List) addServices(members []api.Member, deploys Deploys) {
 		}
 		held := onlyHeld(all) // not empty if all available instances are on failed members
 		down := !slices.ContainsFunc(all, Available) && !slices.ContainsFunc(all, beingReplaced)
-		remedy := RunAdvice("why -service", name, "NAME")
+		remedy := RunAdvice(suggest.Command("gossip why -service", phrase.Argument(name, "NAME")))
 		if slices.ContainsFunc(all, suggestsOverload) {
 			remedy += "; " + overloadAdvice
 		}

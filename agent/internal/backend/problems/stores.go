@@ -10,6 +10,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/cluster/doctor"
 	"github.com/gossip/gossip/agent/internal/system/codes"
 	"github.com/gossip/gossip/agent/internal/system/phrase"
+	"github.com/gossip/gossip/agent/x/suggest"
 )
 
 // StoresWait is how long members may take to get a recent write, as in 'gossip kv verify'.
@@ -80,7 +81,7 @@ func (l *List) addStores(s Stores, own []api.Finding) {
 	}
 
 	if silent := s.Silent(); len(silent) > 0 {
-		remedy := RunAdvice("doctor", silent[0], "NAME")
+		remedy := RunAdvice(suggest.Command("gossip doctor", phrase.Argument(silent[0], "NAME")))
 		f := NewFinding(api.LevelWarn, codes.MembersSilent, checkMembers, remedy,
 			"alive, but without an answer: %s", phrase.Some(silent))
 		l.addAbout(silent, "does not answer", "do not answer", f)

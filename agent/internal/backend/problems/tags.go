@@ -10,6 +10,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/system/codes"
 	"github.com/gossip/gossip/agent/internal/system/phrase"
 	"github.com/gossip/gossip/agent/service"
+	"github.com/gossip/gossip/agent/x/suggest"
 )
 
 // InvalidTags describes the tags of a member that should publish a service, but cannot be read. It
@@ -59,7 +60,8 @@ func (l *List) addInvalidTags(members []api.Member) {
 	}
 
 	names := slices.Sorted(maps.Keys(causes))
-	remedy := "correct the tags of " + phrase.Some(names) + " with `sudo gossip tags set`, or where they are configured"
+	remedy := "correct the tags of " + phrase.Some(names) + " with `" +
+		suggest.Command("gossip tags set") + "`, or where they are configured"
 	f := NewFinding(api.LevelWarn, codes.InvalidTags, checkMembers, remedy, "on %s, %s", names[0], causes[names[0]])
 	l.addAbout(names, "has an invalid tag", "have invalid tags", f)
 }

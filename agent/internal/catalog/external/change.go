@@ -13,6 +13,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/registry/check"
 	"github.com/gossip/gossip/agent/internal/registry/definition"
 	"github.com/gossip/gossip/agent/service"
+	"github.com/gossip/gossip/agent/x/suggest"
 )
 
 // A Request changes one node.
@@ -237,7 +238,7 @@ func (p *planner) putCheck(c Check) {
 	p.put(kindCheck, c.ID, c)
 }
 
-const listHint = " ('gossip service ls -all' lists all services)"
+var listHint = " ('" + suggest.Command("gossip service ls -all") + "' lists all services)"
 
 // Plan implements Request. It plans a deletion even if the key seems to be missing. A store that
 // cannot know whether the key exists then refuses the write, instead of reporting success.

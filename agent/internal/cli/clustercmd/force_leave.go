@@ -13,6 +13,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/cli/lookup"
 	"github.com/gossip/gossip/agent/internal/wire"
 	"github.com/gossip/gossip/agent/x/flags"
+	"github.com/gossip/gossip/agent/x/suggest"
 )
 
 // ForceLeave returns the command 'gossip force-leave'.
@@ -63,8 +64,8 @@ func checkGone(ctx context.Context, cl *client.Client, name string) error {
 		return fmt.Errorf("cannot probe %q: %w", name, err)
 	}
 	if answers {
-		return fmt.Errorf("%q is alive, so nothing was changed; run 'gossip leave' on its host, "+
-			`or see "Shut out a host" in docs/SECURITY.md`, name)
+		return fmt.Errorf("%q is alive, so nothing was changed; run '%s' on its host, "+
+			`or see "Shut out a host" in docs/SECURITY.md`, name, suggest.Command("gossip leave"))
 	}
 	return nil
 }
@@ -114,5 +115,6 @@ func findMember(ctx context.Context, cl *client.Client, name string) (api.Member
 	if i := slices.Index(names, name); i >= 0 {
 		return members[i], nil
 	}
-	return api.Member{}, fmt.Errorf("no such member: %q%s ('gossip members' lists all)", name, flags.Suggest(name, names))
+	return api.Member{}, fmt.Errorf("no such member: %q%s ('%s' lists all)",
+		name, flags.Suggest(name, names), suggest.Command("gossip members"))
 }

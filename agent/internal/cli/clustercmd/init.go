@@ -9,6 +9,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/cli/hostsetup"
 	"github.com/gossip/gossip/agent/internal/setup"
 	"github.com/gossip/gossip/agent/x/invitation"
+	"github.com/gossip/gossip/agent/x/suggest"
 )
 
 // Init returns the command 'gossip init'.
@@ -28,7 +29,8 @@ That command contains the key, so keep it secret. Run init on one host only.
 			return func(ctx context.Context, args []string) error {
 				switch {
 				case invitation.Is(strings.Join(args, "")):
-					return cli.Usagef("that is an invitation; use it with 'gossip join'")
+					return cli.Usagef("that is an invitation; use it with '%s'",
+						suggest.Command("gossip join"))
 				case len(args) != 1 || strings.TrimSpace(args[0]) == "":
 					return cli.Usagef("give the cluster one name, such as prod")
 				}

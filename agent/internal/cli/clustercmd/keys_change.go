@@ -10,6 +10,7 @@ import (
 	"github.com/gossip/gossip/agent/client"
 	"github.com/gossip/gossip/agent/internal/cli"
 	"github.com/gossip/gossip/agent/internal/cli/output"
+	"github.com/gossip/gossip/agent/x/suggest"
 )
 
 // keyChange is one run of 'gossip keys' with -install, -use or -remove.
@@ -112,10 +113,11 @@ func (k *keyChange) refusal(members []string, reasons map[string]bool) string {
 	}
 	for _, advice := range []struct{ reason, text string }{
 		{api.KeyMemberAbsent, "Wait until failed members are back, then install the key again; " +
-			"or run 'gossip force-leave NAME' if they will not return."},
+			"or run '" + suggest.Command("gossip force-leave NAME") + "' if they will not return."},
 		{api.KeyMissing, "Install the key again with -install."},
 		{api.KeyInUse, "Change the primary key with -use first."},
-		{api.KeyNotSaved, "Start members that have no keyring file with -keyring-file (see 'gossip keys init -h')."},
+		{api.KeyNotSaved, "Start members that have no keyring file with -keyring-file (see '" +
+			suggest.Command("gossip keys init -h") + "')."},
 	} {
 		if reasons[advice.reason] {
 			text += " " + advice.text

@@ -7,14 +7,16 @@ import (
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/client"
 	"github.com/gossip/gossip/agent/internal/cli"
+	"github.com/gossip/gossip/agent/x/suggest"
 )
 
 // Leave returns the command 'gossip leave'.
 func Leave() *cli.Command {
 	return &cli.Command{
-		Name:     "leave",
-		Args:     cli.OnlyOptions,
-		Advice:   ": only the agent itself leaves; for another member there is 'gossip force-leave'",
+		Name: "leave",
+		Args: cli.OnlyOptions,
+		Advice: ": only the agent itself leaves; for another member there is '" +
+			suggest.Command("gossip force-leave") + "'",
 		Synopsis: "Make the agent leave the cluster and exit",
 		Help:     `Make a running agent leave the cluster and exit. The other members then list it as left, not as failed.`,
 		Setup: func(c *cli.Env, fs *flag.FlagSet) cli.Action {

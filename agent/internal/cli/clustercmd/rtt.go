@@ -11,6 +11,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/cli/output"
 	"github.com/gossip/gossip/agent/internal/cluster/coordinate"
 	"github.com/gossip/gossip/agent/x/agentstatus"
+	"github.com/gossip/gossip/agent/x/suggest"
 )
 
 // RTT returns the command 'gossip rtt'.
@@ -57,7 +58,8 @@ func estimateRTT(ctx context.Context, cl *client.Client, from, to string) (time.
 		}
 		if !ok {
 			//nolint:staticcheck // Serf's words
-			return 0, fmt.Errorf("Could not find a coordinate for node %q (see 'gossip members')", node)
+			return 0, fmt.Errorf("Could not find a coordinate for node %q (see '%s')",
+				node, suggest.Command("gossip members"))
 		}
 
 		c := &coords[i]

@@ -14,6 +14,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/cli"
 	"github.com/gossip/gossip/agent/internal/cli/output"
 	"github.com/gossip/gossip/agent/internal/system/phrase"
+	"github.com/gossip/gossip/agent/x/suggest"
 )
 
 // deployOptions are those of 'rollout start' that 'deploy' has, too.
@@ -185,7 +186,7 @@ func runDeploy(ctx context.Context, r cli.Request, req client.DeployRequest, sho
 		req.Compared = func(changes []client.FileChange) { display.changes = changes }
 	}
 	result, err := client.Deploy(ctx, cfg, req)
-	err = explainDeployError(ctx, err, cfg, req.Service)
+	err = explainDeployError(ctx, err, cfg, req.Service, r.Env.User())
 	if *r.Format == cli.FormatText {
 		fmt.Fprint(r.Env.Stderr, overriddenText(result.Overridden, req.DryRun))
 	}
@@ -197,7 +198,7 @@ func runDeploy(ctx context.Context, r cli.Request, req client.DeployRequest, sho
 	report := deployReport{OK: err == nil, DeployResult: result}
 	text := ""
 	if err == nil {
-		text = deployResultText(result, req.DryRun, r.Env.SudoPrefix())
+		text = deployResultText(result, req.DryRun, r.Env.User())
 	} else {
 		report.Error = err.Error()
 	}
@@ -233,12 +234,14 @@ func overriddenText(guards []api.OverriddenGuard, dryRun bool) string {
 
 // explainDeployError adds the remedy to the error of a deploy that was interrupted or lacks rights.
 // It returns other errors and nil as they are.
-func explainDeployError(ctx context.Context, err error, cfg client.Config, service string) error {
+func explainDeployError(
+	ctx context.Context, err error, cfg client.Config, service string, user suggest.User,
+) error {
 	name := phrase.Argument(service, "NAME")
 	switch {
 	case err != nil && ctx.Err() != nil:
 		return fmt.Errorf("interrupted, but a deploy that has started continues; "+
-			"repeat the command to follow it, or see 'gossip deploy %s'", name)
+			"repeat the command to follow it, or see '%s'", user.Command("gossip deploy", name))
 	case errors.Is(err, api.ErrInvalidToken): // it has expired or was revoked during the deploy
 		return cli.WithAuthHint(err, cfg)
 	case errors.Is(err, client.ErrAuth):
@@ -246,8 +249,9 @@ func explainDeployError(ctx context.Context, err error, cfg client.Config, servi
 		if cfg.AuthKey != "" {
 			hint = "the token is valid, but may not deploy " + name + "; create another with"
 		}
-		return fmt.Errorf("%w (%s 'gossip token new -level write -key %s NAME')",
-			err, hint, phrase.Argument(api.DeployKey(service), "KEY"))
+		return fmt.Errorf("%w (%s '%s')",
+			err, hint,
+			suggest.Command("gossip token new -level write -key", phrase.Argument(api.DeployKey(service), "KEY"), "NAME"))
 	}
 	return err
 }

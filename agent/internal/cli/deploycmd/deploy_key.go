@@ -10,6 +10,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/cli/output"
 	"github.com/gossip/gossip/agent/internal/deploy/bundle"
 	"github.com/gossip/gossip/agent/internal/system/phrase"
+	"github.com/gossip/gossip/agent/x/suggest"
 )
 
 // otherKeysText names the deploy keys that hosts accept besides the one that signed the release. An
@@ -35,8 +36,9 @@ func otherKeysText(s api.DeployStatus) string {
 	for _, key := range slices.Sorted(maps.Keys(hostsOf)) {
 		fmt.Fprintf(&b, "The key %s has not signed this release, but is accepted on %s. ",
 			output.Clean(key), output.Clean(phrase.Some(hostsOf[key])))
-		fmt.Fprintf(&b, "If it is an old key, run 'sudo gossip service init %s -remove-key %s' there.\n",
-			phrase.Argument(s.Service, "NAME"), phrase.Argument(key, "ID"))
+		fmt.Fprintf(&b, "If it is an old key, run '%s' there.\n",
+			suggest.Command("gossip service init", phrase.Argument(s.Service, "NAME"),
+				"-remove-key", phrase.Argument(key, "ID")))
 	}
 	return b.String()
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/client"
+	"github.com/gossip/gossip/agent/x/suggest"
 )
 
 func TestTableOfDeploysShowsAFailedRollback(t *testing.T) {
@@ -55,11 +56,11 @@ func TestLastLinesSayThatRequestsStillFail(t *testing.T) {
 		}
 		c.change(&r)
 
-		text := deployResultText(client.DeployResult{Service: "web", Release: "v2", Rollout: &r}, false, "sudo ")
+		text := deployResultText(client.DeployResult{Service: "web", Release: "v2", Rollout: &r}, false, suggest.After("admin"))
 		if !strings.HasSuffix(text, "Deployed: web runs v2 on 0 hosts.\n"+c.want) {
 			t.Errorf("%s: 'deploy' prints:\n%s", name, text)
 		}
-		if text, ok := rolloutResult(r, api.RolloutPromoted, "sudo "); !ok || !strings.HasSuffix(text, " updated\n"+c.want) {
+		if text, ok := rolloutResult(r, api.RolloutPromoted, suggest.After("admin")); !ok || !strings.HasSuffix(text, " updated\n"+c.want) {
 			t.Errorf("%s: 'rollout resume' returns %t, and prints:\n%s", name, ok, text)
 		}
 	}
@@ -68,14 +69,14 @@ func TestLastLinesSayThatRequestsStillFail(t *testing.T) {
 func TestResumedDeployFailsIfHalfTheRequestsDo(t *testing.T) {
 	t.Parallel()
 	r := api.Rollout{State: api.RolloutPromoted, FailedShare: 0.5, Options: api.RolloutOptions{Service: "web", Deploy: true}}
-	if text, ok := rolloutResult(r, api.RolloutPromoted, ""); ok || !strings.Contains(text, "50.0%") {
+	if text, ok := rolloutResult(r, api.RolloutPromoted, suggest.After("")); ok || !strings.Contains(text, "50.0%") {
 		t.Errorf("got %t and %q", ok, text)
 	}
 }
 
 func TestPauseSuggestsCommandsWithSudo(t *testing.T) {
 	t.Parallel()
-	text, _ := rolloutResult(api.Rollout{ID: "a3", State: api.RolloutPaused}, api.RolloutPromoted, "sudo ")
+	text, _ := rolloutResult(api.Rollout{ID: "a3", State: api.RolloutPaused}, api.RolloutPromoted, suggest.After("admin"))
 	if !strings.Contains(text, "'sudo gossip rollout resume a3' or 'sudo gossip rollout abort a3'") {
 		t.Errorf("got %q", text)
 	}

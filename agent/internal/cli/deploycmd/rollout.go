@@ -15,6 +15,7 @@ import (
 	"github.com/gossip/gossip/agent/client"
 	"github.com/gossip/gossip/agent/internal/cli"
 	"github.com/gossip/gossip/agent/internal/system/phrase"
+	"github.com/gossip/gossip/agent/x/suggest"
 )
 
 // Rollout returns the command 'gossip rollout'.
@@ -300,7 +301,8 @@ With -follow, the exit code is 0 only after the promotion.`,
 			return func(ctx context.Context, args []string) error {
 				name := cli.ArgumentAt(args, 0)
 				if len(args) > 1 || (name == "" && *id == "") {
-					return cli.Usagef("name one key or ID; 'gossip rollout ls' lists all rollouts")
+					return cli.Usagef("name one key or ID; '%s' lists all rollouts",
+						suggest.Command("gossip rollout ls"))
 				}
 				return runRollout(ctx, r, rolloutCall{
 					fault:  "Error reading the rollout",
@@ -397,10 +399,12 @@ func followRollout(ctx context.Context, r cli.Request, first api.Rollout, goal a
 	id := phrase.Argument(first.ID, "ID")
 	switch {
 	case ctx.Err() != nil:
-		return fmt.Errorf("interrupted, but the rollout continues; "+
-			"see 'gossip rollout status -follow %s' and 'gossip rollout abort %[1]s'", id)
+		return fmt.Errorf("interrupted, but the rollout continues; see '%s' and '%s'",
+			suggest.Command("gossip rollout status -follow", id),
+			r.Env.User().Command("gossip rollout abort", id))
 	case err != nil:
-		return fmt.Errorf("%w; run 'gossip rollout status %s' on another agent", err, id)
+		return fmt.Errorf("%w; run '%s' on another agent",
+			err, suggest.Command("gossip rollout status", id))
 	}
 
 	var printErr error
@@ -408,7 +412,7 @@ func followRollout(ctx context.Context, r cli.Request, first api.Rollout, goal a
 		printErr = r.Env.PrintJSON(last)
 	}
 
-	text, ok := rolloutResult(last, goal, r.Env.SudoPrefix())
+	text, ok := rolloutResult(last, goal, r.Env.User())
 	switch {
 	case last.NeedsApproval:
 		fmt.Fprint(r.Env.Stderr, text)

@@ -13,6 +13,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/deploy/rollout/outage"
 	"github.com/gossip/gossip/agent/internal/system/phrase"
 	"github.com/gossip/gossip/agent/x/failing"
+	"github.com/gossip/gossip/agent/x/suggest"
 )
 
 // planText describes a rollout before its first step. Members with a note come first.
@@ -149,7 +150,7 @@ func rolloutListText(list []api.Rollout) string {
 // rolloutResult describes the last state of a rollout. ok means that this state is the goal, that no
 // member has failed, that a rollback has returned all members to the stable value, and that a deploy
 // has not ended in an outage.
-func rolloutResult(r api.Rollout, goal api.RolloutState, sudo string) (text string, ok bool) {
+func rolloutResult(r api.Rollout, goal api.RolloutState, user suggest.User) (text string, ok bool) {
 	key := output.Clean(r.Key)
 	switch r.State {
 	case api.RolloutPromoted:
@@ -164,8 +165,9 @@ func rolloutResult(r api.Rollout, goal api.RolloutState, sudo string) (text stri
 	case api.RolloutPaused:
 		// Name the ID. With the key, a late approval would reach the rollout that has replaced this
 		// one.
-		text = fmt.Sprintf("Paused: %s\nRun '%sgossip rollout resume %s' or '%[2]sgossip rollout abort %[3]s'",
-			output.Clean(r.Reason), sudo, phrase.Argument(r.ID, "ID"))
+		id := phrase.Argument(r.ID, "ID")
+		text = fmt.Sprintf("Paused: %s\nRun '%s' or '%s'", output.Clean(r.Reason),
+			user.Command("gossip rollout resume", id), user.Command("gossip rollout abort", id))
 	default:
 		text = fmt.Sprintf("Not promoted: %s", output.Clean(r.Reason))
 	}
@@ -184,12 +186,12 @@ func rolloutResult(r api.Rollout, goal api.RolloutState, sudo string) (text stri
 			ok = false
 		}
 	}
-	return text + "\n" + stillFailingText(r, sudo), ok
+	return text + "\n" + stillFailingText(r, user), ok
 }
 
 // stillFailingText returns the last lines for a rollout that was promoted although requests fail, or
 // "". An outage at its start excuses a release that fails as many requests.
-func stillFailingText(r api.Rollout, sudo string) string {
+func stillFailingText(r api.Rollout, user suggest.User) string {
 	if !failing.AfterPromotion(r) {
 		return ""
 	}
@@ -200,11 +202,11 @@ func stillFailingText(r api.Rollout, sudo string) string {
 	case !failing.Revertible(r):
 		// There is nothing to return to.
 	case k == kind.Deploy:
-		text += fmt.Sprintf("If the release is the cause, run: %sgossip deploy %s -undo\n",
-			sudo, phrase.Argument(r.Options.Service, "NAME"))
+		text += fmt.Sprintf("If the release is the cause, run: %s\n",
+			user.Command("gossip deploy", phrase.Argument(r.Options.Service, "NAME"), "-undo"))
 	case k == kind.Plain:
-		text += fmt.Sprintf("If the new value is the cause, run: %sgossip rollout undo %s\n",
-			sudo, phrase.Argument(r.Key, "KEY"))
+		text += fmt.Sprintf("If the new value is the cause, run: %s\n",
+			user.Command("gossip rollout undo", phrase.Argument(r.Key, "KEY")))
 	}
 	return text
 }

@@ -2,7 +2,6 @@ package describe
 
 import (
 	"fmt"
-	"runtime"
 	"strings"
 
 	"github.com/gossip/gossip/agent/api"
@@ -18,7 +17,7 @@ func Findings(findings []api.Finding) string {
 	for _, f := range findings {
 		line(f.Level, f.Check, f.Text)
 		if f.Remedy != "" {
-			line("", "", "-> "+Remedy(f.Remedy, runtime.GOOS))
+			line("", "", "-> "+f.Remedy)
 		}
 	}
 	return b.String()

@@ -12,6 +12,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/cli"
 	"github.com/gossip/gossip/agent/internal/cli/output"
 	"github.com/gossip/gossip/agent/internal/config"
+	"github.com/gossip/gossip/agent/x/suggest"
 	"github.com/gossip/gossip/dnsserver/dnsclient"
 )
 
@@ -128,8 +129,9 @@ func emptyAnswerError(name, qtype, server string, answer dnsclient.Answer) error
 func missingNameHint(name string) string {
 	labels := strings.Split(strings.ToLower(name), ".")
 	if slices.Index(labels, "service") != 2 || strings.HasPrefix(name, "_") {
-		return "names are NODE.node or SERVICE.service, see 'gossip members'"
+		return "names are NODE.node or SERVICE.service, see '" + suggest.Command("gossip members") + "'"
 	}
 	return fmt.Sprintf("that name needs an instance with the tag %[1]s; for a member's tag such as env=%[1]s, "+
-		"use %[1]s.env.%[2]s.service, and see 'gossip members'", labels[0], labels[1])
+		"use %[1]s.env.%[2]s.service, and see '%[3]s'", labels[0], labels[1],
+		suggest.Command("gossip members"))
 }

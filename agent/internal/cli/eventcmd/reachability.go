@@ -15,6 +15,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/cli"
 	"github.com/gossip/gossip/agent/internal/cli/lookup"
 	"github.com/gossip/gossip/agent/internal/cli/output"
+	"github.com/gossip/gossip/agent/x/suggest"
 )
 
 // pingQuery is a query that every agent only acknowledges (Serf reference 2.10).
@@ -24,12 +25,13 @@ const (
 	noteMissing   = "These members may have failed a moment ago, or packets from or to them are lost."
 	noteExtra     = "This agent may wrongly consider these members as failed."
 	noteDuplicate = "Several members seem to have the same name. Give each its own name."
-	noteTips      = "Troubleshooting tips:\n" +
-		"* Make sure that each member has its own name\n" +
-		"* Check that the gossip port is open between all hosts, for UDP and for TCP\n" +
-		"* Run the test on other members too\n" +
-		"* Compare 'gossip members -status failed' on several members"
 )
+
+var noteTips = "Troubleshooting tips:\n" +
+	"* Make sure that each member has its own name\n" +
+	"* Check that the gossip port is open between all hosts, for UDP and for TCP\n" +
+	"* Run the test on other members too\n" +
+	"* Compare '" + suggest.Command("gossip members -status failed") + "' on several members"
 
 // Reachability returns the command 'gossip reachability'.
 func Reachability() *cli.Command {

@@ -16,6 +16,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/setup"
 	"github.com/gossip/gossip/agent/internal/system/phrase"
 	"github.com/gossip/gossip/agent/x/invitation"
+	"github.com/gossip/gossip/agent/x/suggest"
 )
 
 // Help describes what init and join have in common.
@@ -77,7 +78,8 @@ func PrintFounded(c *cli.Env, form cli.Format, result setup.Result, opts setup.O
 		text = fmt.Sprintf("The cluster %s starts on this host. ", name)
 	}
 	if writesToJournal(c) {
-		return c.Print(form, value, text+"'gossip invite' prints the invitation for other hosts.\n")
+		return c.Print(form, value, text+"'"+
+			c.User().Command("gossip invite")+"' prints the invitation for other hosts.\n")
 	}
 
 	secret, err := result.Invitation.Encode()
@@ -116,6 +118,6 @@ func JSON(result setup.Result) map[string]any {
 
 // StartHint tells how to start the agent after -no-start.
 func StartHint(result setup.Result, cluster string) string {
-	return fmt.Sprintf("This host is set up for %s. Start its agent:\n\n    gossip agent -config-dir %s\n\n",
-		cluster, phrase.Argument(result.ConfigDir, "DIR"))
+	return fmt.Sprintf("This host is set up for %s. Start its agent:\n\n    %s\n\n",
+		cluster, suggest.Command("gossip agent -config-dir", phrase.Argument(result.ConfigDir, "DIR")))
 }

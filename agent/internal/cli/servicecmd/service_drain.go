@@ -134,7 +134,7 @@ func switchResult(
 	list = slices.DeleteFunc(list, func(s describe.MemberService) bool { return req.ID != "" && s.ID != req.ID })
 	text := success
 	if !req.On {
-		text = cmp.Or(stillOutText(list, req.ID, order, c.SudoPrefix()), success)
+		text = cmp.Or(stillOutText(list, req.ID, order, c.User()), success)
 	}
 	return map[string]any{"id": req.ID, order: req.On, "services": list}, text, nil
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/deploy/serviceinit"
 	"github.com/gossip/gossip/agent/internal/setup"
 	"github.com/gossip/gossip/agent/service"
+	"github.com/gossip/gossip/agent/x/suggest"
 )
 
 // serviceInitCommand returns the command 'gossip service init'.
@@ -147,7 +148,7 @@ that, and hosts take turns.`,
 					"release":  result.Release,
 					"installs": result.Installs,
 					"keys":     result.Keys,
-				}, hostKeysText(o, result)+serviceInitText(o, result, c.SudoPrefix()))
+				}, hostKeysText(o, result)+serviceInitText(o, result, c.User()))
 			}
 		},
 	}
@@ -220,7 +221,7 @@ func hostKeysText(o serviceinit.Options, r serviceinit.Result) string {
 
 // serviceInitText describes what 'service init' has done or would do, and the next step. r.Instance
 // is nil if no agent reports the instance yet, as with -no-start.
-func serviceInitText(o serviceinit.Options, r serviceinit.Result, sudo string) string {
+func serviceInitText(o serviceinit.Options, r serviceinit.Result, user suggest.User) string {
 	switch {
 	case o.DryRun:
 		return serviceDryRunText(r)
@@ -235,7 +236,7 @@ func serviceInitText(o serviceinit.Options, r serviceinit.Result, sudo string) s
 	case r.Instance == nil:
 		return fmt.Sprintf("%s is set up. When the agent has joined its cluster, it gets traffic while its check passes.\n", o.Name)
 	}
-	return instanceSetUpText(o, r, sudo)
+	return instanceSetUpText(o, r, user)
 }
 
 // serviceDryRunText lists the files that 'service init' would change, and the release to install.
@@ -256,7 +257,7 @@ func serviceDryRunText(r serviceinit.Result) string {
 
 // instanceSetUpText describes the health of the instance after 'service init'. If the service
 // awaits its first deploy, the text ends with the command for that.
-func instanceSetUpText(o serviceinit.Options, r serviceinit.Result, sudo string) string {
+func instanceSetUpText(o serviceinit.Options, r serviceinit.Result, user suggest.User) string {
 	var b strings.Builder
 	name := o.Name
 	if r.Release != "" {
@@ -279,10 +280,11 @@ func instanceSetUpText(o serviceinit.Options, r serviceinit.Result, sudo string)
 
 	awaitsFirstDeploy := r.Deploys && r.Release == ""
 	if awaitsFirstDeploy && len(r.Keys) > 0 {
-		fmt.Fprintf(&b, "When all its hosts are set up, run: %sgossip deploy %s RELEASE -files DIR -key-file %[2]s.deploy-key\n",
-			sudo, o.Name)
+		fmt.Fprintf(&b, "When all its hosts are set up, run: %s\n",
+			user.Command("gossip deploy", o.Name, "RELEASE -files DIR -key-file", o.Name+".deploy-key"))
 	} else if awaitsFirstDeploy {
-		fmt.Fprintf(&b, "When all its hosts are set up, run: %sgossip deploy %s RELEASE\n", sudo, o.Name)
+		fmt.Fprintf(&b, "When all its hosts are set up, run: %s\n",
+			user.Command("gossip deploy", o.Name, "RELEASE"))
 	}
 	return b.String()
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/deploy/serviceinit"
 	"github.com/gossip/gossip/agent/internal/setup"
 	"github.com/gossip/gossip/agent/service"
+	"github.com/gossip/gossip/agent/x/suggest"
 )
 
 // Scripts pass -unit "$UNIT" for all their services.
@@ -47,7 +48,7 @@ func TestInitPrintsTheOutputOfTheCheck(t *testing.T) {
 	var r serviceinit.Result
 	r.Instance = &api.LocalService{Instance: service.Instance{Status: service.Critical, Weight: 1, Output: refused + "\x1b[2J"}}
 
-	if got := serviceInitText(o, r, ""); !strings.Contains(got, refused) || strings.Contains(got, "\x1b") {
+	if got := serviceInitText(o, r, suggest.After("")); !strings.Contains(got, refused) || strings.Contains(got, "\x1b") {
 		t.Errorf("got %q, want the output without its control character", got)
 	}
 }
@@ -62,7 +63,7 @@ func TestInitSuggestsADeployAsItWasRun(t *testing.T) {
 
 	for user, want := range map[string]string{"admin": "run: sudo gossip deploy web ", "": "run: gossip deploy web "} {
 		env := &cli.Env{Getenv: func(name string) string { return map[string]string{"SUDO_USER": user}[name] }}
-		if got := serviceInitText(o, r, env.SudoPrefix()); !strings.Contains(got, want) {
+		if got := serviceInitText(o, r, env.User()); !strings.Contains(got, want) {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/deploy/bundle"
 	"github.com/gossip/gossip/agent/internal/deploy/install"
 	"github.com/gossip/gossip/agent/internal/deploy/install/protocol"
+	"github.com/gossip/gossip/agent/x/suggest"
 )
 
 func serviceInstallCommand() *cli.Command {
@@ -64,7 +65,8 @@ answers one request on that socket, as root.`,
 func handleRelease(ctx context.Context, c *cli.Env, name string) error {
 	key := c.Getenv("GOSSIP_ENTRY_KEY")
 	if key == "" {
-		return cli.Usagef("only the agent runs this command; use 'gossip deploy'")
+		return cli.Usagef("only the agent runs this command; use '%s'",
+			suggest.Command("gossip deploy"))
 	}
 
 	order := protocol.Order{

@@ -16,6 +16,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/filter"
 	"github.com/gossip/gossip/agent/internal/system/phrase"
 	"github.com/gossip/gossip/agent/x/flags"
+	"github.com/gossip/gossip/agent/x/suggest"
 )
 
 func serviceListCommand() *cli.Command {
@@ -118,7 +119,8 @@ func noInstanceText(ctx context.Context, cl *client.Client, name string, list []
 	}
 	names = append(names, lookup.AnyServiceNames(ctx, cl, "")...)
 	if slices.Contains(names, name) {
-		return fmt.Sprintf("%q runs only on other hosts; see 'gossip service ls -all %s'", name, phrase.Argument(name, "NAME"))
+		return fmt.Sprintf("%q runs only on other hosts; see '%s'",
+			name, suggest.Command("gossip service ls -all", phrase.Argument(name, "NAME")))
 	}
 	return fmt.Sprintf("there is no service %q on this agent%s", name, flags.Suggest(name, names))
 }

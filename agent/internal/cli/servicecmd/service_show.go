@@ -16,6 +16,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/cli/output"
 	"github.com/gossip/gossip/agent/service"
 	"github.com/gossip/gossip/agent/x/flags"
+	"github.com/gossip/gossip/agent/x/suggest"
 )
 
 func serviceShowCommand() *cli.Command {
@@ -40,8 +41,9 @@ no traffic, or its checks time out, the exit code is 1.`,
 					i := slices.IndexFunc(services, func(s api.LocalService) bool { return s.ID == args[0] })
 					if i < 0 {
 						c.NoteScope(ctx, cl, "services")
-						return nil, "", fmt.Errorf("there is no service %q on this agent%s ('gossip service ls' lists all)",
-							args[0], flags.Suggest(args[0], lookup.InstanceIDs(services)))
+						return nil, "", fmt.Errorf("there is no service %q on this agent%s ('%s' lists all)",
+							args[0], flags.Suggest(args[0], lookup.InstanceIDs(services)),
+							suggest.Command("gossip service ls"))
 					}
 
 					// decided has the same services in the same order, with the traffic that each

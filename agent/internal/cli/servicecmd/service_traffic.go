@@ -14,6 +14,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/cli/output"
 	"github.com/gossip/gossip/agent/service"
 	"github.com/gossip/gossip/agent/x/agentstatus"
+	"github.com/gossip/gossip/agent/x/suggest"
 )
 
 // serviceSelectors are the selectors of -filter.
@@ -92,7 +93,12 @@ func decideOwn(ctx context.Context, cl *client.Client, own []api.LocalService) (
 // stillOutText explains each service that gets no traffic after a drain or maintenance has ended.
 // order is "drain" or "maintenance", and id is the service that the user has named; "" means all
 // services.
-func stillOutText(list []describe.MemberService, id, order, sudo string) string {
+func stillOutText(list []describe.MemberService, id, order string, user suggest.User) string {
+	command := user.Command("gossip service maintenance")
+	if order == "drain" {
+		command = user.Command("gossip service drain")
+	}
+
 	var b strings.Builder
 	for _, s := range list {
 		if s.Traffic == service.TrafficActive {
@@ -109,9 +115,9 @@ func stillOutText(list []describe.MemberService, id, order, sudo string) string 
 		case s.Status == service.Maintenance && s.WhyMaintenance() != service.ByOperator:
 			// No operator has ordered this maintenance, so no command ends it.
 		case stillOn && id != "":
-			fmt.Fprintf(&b, "This applies to the whole node. To end it, run '%sgossip service %s off'.\n", sudo, order)
+			fmt.Fprintf(&b, "This applies to the whole node. To end it, run '%s off'.\n", command)
 		case stillOn:
-			fmt.Fprintf(&b, "To end it, run '%sgossip service %s %s off'.\n", sudo, order, output.Clean(s.ID))
+			fmt.Fprintf(&b, "To end it, run '%s %s off'.\n", command, output.Clean(s.ID))
 		}
 	}
 	return b.String()

@@ -11,6 +11,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/cli"
 	"github.com/gossip/gossip/agent/internal/cli/describe"
 	"github.com/gossip/gossip/agent/internal/cli/output"
+	"github.com/gossip/gossip/agent/x/suggest"
 )
 
 func sitesAcceptCommand() *cli.Command {
@@ -29,7 +30,8 @@ cluster then replace the copy, and the other gateways follow.`,
 				}
 				name := strings.ToLower(args[0])
 				return r.Run(ctx, "Error accepting the site", func(cl *client.Client) (any, string, error) {
-					text := "Accepted the new cluster of " + output.Clean(name) + "; 'gossip sites' shows when its copy is complete\n"
+					text := "Accepted the new cluster of " + output.Clean(name) + "; '" +
+						suggest.Command("gossip sites") + "' shows when its copy is complete\n"
 					err := cl.SiteAccept(ctx, name)
 					return map[string]string{"site": name}, text, err
 				})

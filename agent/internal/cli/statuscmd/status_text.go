@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
-	"runtime"
 	"slices"
 	"strings"
 	"time"
@@ -16,6 +15,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/system/phrase"
 	"github.com/gossip/gossip/agent/internal/update/balancer"
 	"github.com/gossip/gossip/agent/service"
+	"github.com/gossip/gossip/agent/x/suggest"
 )
 
 // Limits that keep the status on one screen.
@@ -43,16 +43,20 @@ func (r statusReport) text(now time.Time, all bool) string {
 	versions := s.counts(r.Versions, "%s on %d")
 	s.section("Versions", cmp.Or(versions, "unknown; this agent: "+s.name(r.Cluster.Version)))
 
-	listSection(s, "Services", partServices, r.Services, statusServices, "gossip service ls -all", s.serviceRow)
-	listSection(s, "Deployed", partDeployed, r.Deployed, statusRows, "gossip status -all", func(d deployedValue) []string {
-		return []string{s.serviceOrKey(d.Key), s.name(valueText(d)), deployedText(d, now)}
-	})
-	listSection(s, "Rollouts", partRollouts, r.Rollouts, statusRows, "gossip rollout ls", func(v runningRollout) []string {
-		return []string{s.serviceOrKey(v.Key), s.name(cmp.Or(v.Candidate, "(new value)")), describe.RolloutHeadline(v.Rollout)}
-	})
-	listSection(s, "Sites", partSites, r.Sites, statusRows, "gossip sites", func(v api.Site) []string {
-		return []string{s.name(v.Name), output.Clean(string(v.State)), output.Counted(v.Instances, "instance")}
-	})
+	listSection(s, "Services", partServices, r.Services, statusServices,
+		suggest.Command("gossip service ls -all"), s.serviceRow)
+	listSection(s, "Deployed", partDeployed, r.Deployed, statusRows,
+		suggest.Command("gossip status -all"), func(d deployedValue) []string {
+			return []string{s.serviceOrKey(d.Key), s.name(valueText(d)), deployedText(d, now)}
+		})
+	listSection(s, "Rollouts", partRollouts, r.Rollouts, statusRows,
+		suggest.Command("gossip rollout ls"), func(v runningRollout) []string {
+			return []string{s.serviceOrKey(v.Key), s.name(cmp.Or(v.Candidate, "(new value)")), describe.RolloutHeadline(v.Rollout)}
+		})
+	listSection(s, "Sites", partSites, r.Sites, statusRows,
+		suggest.Command("gossip sites"), func(v api.Site) []string {
+			return []string{s.name(v.Name), output.Clean(string(v.State)), output.Counted(v.Instances, "instance")}
+		})
 	s.unchecked()
 
 	switch {
@@ -196,7 +200,7 @@ func (s *screen) attention(list []problems.Problem) {
 	s.WriteString("\nNeeds attention\n")
 	for i, f := range list {
 		if i == statusFindings && !s.all {
-			fmt.Fprintf(s, "  %d more: gossip status -all\n", len(list)-i)
+			fmt.Fprintf(s, "  %d more: %s\n", len(list)-i, suggest.Command("gossip status -all"))
 			break
 		}
 
@@ -205,7 +209,7 @@ func (s *screen) attention(list []problems.Problem) {
 			most *= 2
 		}
 		fmt.Fprintf(s, "  %-7s %s\n", s.name(string(f.Level)), s.fit(f.Text, most))
-		remedy := describe.Remedy(cmp.Or(f.Remedy, "run `gossip doctor`"), runtime.GOOS)
+		remedy := cmp.Or(f.Remedy, "run `"+suggest.Command("gossip doctor")+"`")
 		fmt.Fprintf(s, "%10s-> %s\n", "", output.EscapeControls(output.Clean(remedy)))
 	}
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/view"
 	"github.com/gossip/gossip/agent/service"
 	"github.com/gossip/gossip/agent/x/agentstatus"
+	"github.com/gossip/gossip/agent/x/suggest"
 )
 
 // serviceReport is the result of 'gossip why' for a service.
@@ -74,8 +75,8 @@ func (r serviceReport) text(st output.Style) string {
 		note += "This may be wrong: " + output.Clean(r.Distrust) + ".\n"
 	}
 	if len(r.Instances) == 0 {
-		return fmt.Sprintf("No member offers a service %s ('gossip service ls -all' lists all services).\n%s",
-			output.Clean(r.Service), note)
+		return fmt.Sprintf("No member offers a service %s ('%s' lists all services).\n%s",
+			output.Clean(r.Service), suggest.Command("gossip service ls -all"), note)
 	}
 
 	active := 0

@@ -20,6 +20,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/system/phrase"
 	versions "github.com/gossip/gossip/agent/x/format"
 	"github.com/gossip/gossip/agent/x/safefile"
+	"github.com/gossip/gossip/agent/x/suggest"
 	"github.com/gossip/gossip/agent/x/textfile"
 )
 
@@ -224,15 +225,17 @@ func awaitMembers(ctx context.Context, c *cli.Env, cl *client.Client, wait time.
 	}
 
 	if len(withOtherStore) > 0 {
-		c.WarnAbout([]string{"these members have another store, see 'gossip doctor': " + phrase.Some(withOtherStore)})
+		c.WarnAbout([]string{"these members have another store, see '" +
+			suggest.Command("gossip doctor") + "': " + phrase.Some(withOtherStore)})
 	}
 	if len(unsaved) > 0 {
-		c.WarnAbout([]string{"these members cannot save entries on their disks, see 'gossip doctor': " + phrase.Some(unsaved)})
+		c.WarnAbout([]string{"these members cannot save entries on their disks, see '" +
+			suggest.Command("gossip doctor") + "': " + phrase.Some(unsaved)})
 	}
 	if len(differing) > 0 {
 		slices.Sort(differing)
-		return fmt.Errorf("after %v, these members have other entries or do not answer: %s (see 'gossip kv verify')",
-			wait, phrase.Some(differing))
+		return fmt.Errorf("after %v, these members have other entries or do not answer: %s (see '%s')",
+			wait, phrase.Some(differing), suggest.Command("gossip kv verify"))
 	}
 	return nil
 }
@@ -282,7 +285,8 @@ func checkLastBackup(path string, mayReplace func(*backup.File) error) error {
 	defer func() { _ = in.Close() }()
 	if err := checkReplaceable(in, mayReplace); err != nil {
 		return fmt.Errorf("%s stays as it is: %w; "+
-			"if the cluster was lost, run 'gossip restore'; otherwise name another file", path, err)
+			"if the cluster was lost, run '%s'; otherwise name another file",
+			path, err, suggest.Command("gossip restore"))
 	}
 	return nil
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/cli/output"
 	"github.com/gossip/gossip/agent/internal/entries/kv"
 	"github.com/gossip/gossip/agent/internal/system/phrase"
+	"github.com/gossip/gossip/agent/x/suggest"
 )
 
 func kvStatusCommand() *cli.Command {
@@ -29,7 +30,8 @@ of the key has not ended, the exit code is 1. Members that run Serf are ignored.
 			r := c.RequestFlags(fs)
 			return func(ctx context.Context, args []string) error {
 				if len(args) != 1 || args[0] == "" {
-					return cli.Usagef("name one key; 'gossip kv verify' compares all")
+					return cli.Usagef("name one key; '%s' compares all",
+						suggest.Command("gossip kv verify"))
 				}
 				return kvStatus(ctx, r, api.KVStatusRequest{Key: args[0]})
 			}
@@ -68,7 +70,8 @@ func kvStatus(ctx context.Context, r cli.Request, req api.KVStatusRequest) error
 			noValue := req.Key != "" && resp.Entry == nil
 			switch {
 			case noValue && resp.Rollout == nil && !resp.Protected:
-				err = fmt.Errorf("there is no key %q on this agent ('gossip kv ls' lists all)", req.Key)
+				err = fmt.Errorf("there is no key %q on this agent ('%s' lists all)",
+					req.Key, suggest.Command("gossip kv ls"))
 			case noValue || !resp.OK:
 				err = cli.ErrSilent
 			}
@@ -148,7 +151,8 @@ func kvMemberDetail(st output.Style, key string, m api.KVMember, rollout *api.Ro
 		detail = fmt.Sprintf("%s: %d entries, digest %s", detail, m.Entries, output.Clean(m.Digest))
 	}
 	if m.OtherStore != nil || m.Conflict != "" {
-		detail += "; its store is in conflict with another one, see 'gossip doctor'"
+		detail += "; its store is in conflict with another one, see '" +
+			suggest.Command("gossip doctor") + "'"
 	}
 
 	for _, h := range m.Handlers {
@@ -189,8 +193,9 @@ func kvStatusSummary(key string, resp api.KVStatusResponse, counts kvStatusCount
 	}
 
 	if r := resp.Rollout; r != nil {
-		text += fmt.Sprintf("\nThe rollout %s has not ended (%s); see 'gossip rollout status %s'",
-			output.Clean(r.ID), describe.RolloutHeadline(*r), phrase.Argument(key, "KEY"))
+		text += fmt.Sprintf("\nThe rollout %s has not ended (%s); see '%s'",
+			output.Clean(r.ID), describe.RolloutHeadline(*r),
+			suggest.Command("gossip rollout status", phrase.Argument(key, "KEY")))
 	}
 	if len(resp.Failed) > 0 {
 		text += "\nFailed members, which get changes when they return: " + output.Clean(strings.Join(resp.Failed, ", "))
@@ -218,7 +223,8 @@ their services.`,
 					if err := cl.KVFreeze(ctx, frozen, *reason); err != nil {
 						return cli.Failed("Error stopping writes", err)
 					}
-					return confirmFreeze(ctx, c, cl, "All agents reject writes until 'gossip kv thaw'")
+					return confirmFreeze(ctx, c, cl, "All agents reject writes until '"+
+						c.User().Command("gossip kv thaw")+"'")
 				})
 			}
 		},

@@ -10,6 +10,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/cli"
 	"github.com/gossip/gossip/agent/internal/cli/lookup"
 	"github.com/gossip/gossip/agent/x/flags"
+	"github.com/gossip/gossip/agent/x/suggest"
 )
 
 func kvGetCommand() *cli.Command {
@@ -55,5 +56,6 @@ func noKey(ctx context.Context, c *cli.Env, cl *client.Client, key string) error
 	if c.Terminal {
 		similar = flags.Suggest(key, lookup.KeyNames(ctx, cl, ""))
 	}
-	return fmt.Errorf("there is no key %q%s ('gossip kv ls' lists all)", key, similar)
+	return fmt.Errorf("there is no key %q%s ('%s' lists all)",
+		key, similar, suggest.Command("gossip kv ls"))
 }

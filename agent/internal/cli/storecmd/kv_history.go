@@ -18,6 +18,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/cli/output"
 	"github.com/gossip/gossip/agent/internal/entries/diff"
 	"github.com/gossip/gossip/agent/internal/system/phrase"
+	"github.com/gossip/gossip/agent/x/suggest"
 )
 
 func kvHistoryCommand() *cli.Command {
@@ -90,8 +91,8 @@ func findVersion(history []api.Entry, key string, version uint64) (api.Entry, er
 	i := slices.IndexFunc(history, func(e api.Entry) bool { return e.Version == version })
 	switch {
 	case i < 0:
-		return api.Entry{}, fmt.Errorf("this agent has no version %d of %q; 'gossip kv history' lists those that it keeps",
-			version, key)
+		return api.Entry{}, fmt.Errorf("this agent has no version %d of %q; '%s' lists those that it keeps",
+			version, key, suggest.Command("gossip kv history"))
 	case history[i].Deleted:
 		return api.Entry{}, fmt.Errorf("version %d of %q is a deletion, and has no value", version, key)
 	}
@@ -138,7 +139,7 @@ func kvEarlier(ctx context.Context, cl *client.Client, key string, version uint6
 	case present.Protected:
 		err = fmt.Errorf("this agent has no earlier value of %q, and only 'gossip rollout start' changes this protected key", key)
 	case len(history) == 0:
-		err = fmt.Errorf("there is no key %q ('gossip kv ls' lists all)", key)
+		err = fmt.Errorf("there is no key %q ('%s' lists all)", key, suggest.Command("gossip kv ls"))
 	default:
 		err = fmt.Errorf("this agent has no earlier value of %q; try another member, or import a backup", key)
 	}
@@ -200,8 +201,8 @@ If the key changes in the meantime, nothing is written, and the exit code is 1.`
 					value, text, err := kvWrite(ctx, c, cl, write, o)
 
 					if errors.Is(err, api.ErrProtected) {
-						err = fmt.Errorf("%w; 'gossip rollout undo %s' rolls the previous value out",
-							err, phrase.Argument(e.Key, "KEY"))
+						err = fmt.Errorf("%w; '%s' rolls the previous value out",
+							err, c.User().Command("gossip rollout undo", phrase.Argument(e.Key, "KEY")))
 					}
 					if errors.Is(err, api.ErrUncopied) {
 						err = fmt.Errorf("%w; the rollback has taken effect here, so a plain repeat would undo it; "+

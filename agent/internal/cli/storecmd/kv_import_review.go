@@ -10,6 +10,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/cli/output"
 	"github.com/gossip/gossip/agent/internal/entries/importer"
 	"github.com/gossip/gossip/agent/internal/system/phrase"
+	"github.com/gossip/gossip/agent/x/suggest"
 )
 
 // This file has the messages about a plan that an import and a restore share.
@@ -68,7 +69,8 @@ func rolloutAdvice(key, list, input string) string {
 		"To roll out the value that the input has for such a key, run:",
 		fmt.Sprintf(`  jq -r --arg key %s '%s | select(.key == $key).value' %s | base64 -d > value`,
 			phrase.Argument(key, "KEY"), list, file),
-		fmt.Sprintf("  gossip rollout start %s @value -service NAME", phrase.Argument(key, "KEY")),
+		"  " +
+			suggest.Command("gossip rollout start", phrase.Argument(key, "KEY"), "@value -service NAME"),
 	}, "\n")
 }
 

@@ -49,8 +49,8 @@ value, or if this agent is isolated. Members that run Serf are ignored.`,
 				} else if len(args) == 1 && redirected(c.Stdin) {
 					// The input is not read without -, because it may be that of a loop in a
 					// script.
-					c.Warnf("the value is empty, because standard input is read only with -, as in 'gossip kv put %s -'",
-						phrase.Argument(args[0], "KEY"))
+					c.Warnf("the value is empty, because standard input is read only with -, as in '%s'",
+						c.User().Command("gossip kv put", phrase.Argument(args[0], "KEY"), "-"))
 				}
 
 				write := api.KVWrite{Key: args[0], Value: value, If: *o.version, Protect: *protect}

@@ -15,6 +15,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/cli"
 	"github.com/gossip/gossip/agent/internal/cli/output"
 	"github.com/gossip/gossip/agent/internal/system/phrase"
+	"github.com/gossip/gossip/agent/x/suggest"
 )
 
 // kvWriteOptions are the options of commands that change a key.
@@ -62,8 +63,8 @@ func explainUnanswered(err error, write api.KVWrite) error {
 	if write.Prefix {
 		what = "deleted all these keys"
 	}
-	return fmt.Errorf("%w; the agent may have %s, or may still do so; check with 'gossip kv ls %s'",
-		err, what, phrase.Argument(write.Key, "KEY"))
+	return fmt.Errorf("%w; the agent may have %s, or may still do so; check with '%s'",
+		err, what, suggest.Command("gossip kv ls", phrase.Argument(write.Key, "KEY")))
 }
 
 // kvChange sends one write and prints its warnings. With -wait, it writes only if the agent knows
@@ -180,7 +181,8 @@ func replacedText(now *api.Entry) string {
 	if now == nil {
 		return "The entry has disappeared from this agent while waiting\n"
 	}
-	return fmt.Sprintf("Another write has replaced this version while waiting: %s; see 'gossip kv history'\n", versionText(*now))
+	return fmt.Sprintf("Another write has replaced this version while waiting: %s; see '%s'\n",
+		versionText(*now), suggest.Command("gossip kv history"))
 }
 
 // versionFlag defines -if-version. Its result points to nil if the flag is not given.

@@ -17,6 +17,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/system/life"
 	"github.com/gossip/gossip/agent/internal/system/phrase"
 	"github.com/gossip/gossip/agent/x/invitation"
+	"github.com/gossip/gossip/agent/x/suggest"
 )
 
 // hostFlags defines the options of init that apply to a rebuild.
@@ -96,7 +97,7 @@ func (r *restoreRun) rebuild(ctx context.Context) error {
 		return cli.Usagef("-dns needs a running agent, so it does not work with -no-start")
 	case r.OtherCluster:
 		return cli.Failed(nothingRestored, errors.New("-other-cluster needs a cluster, and this host has no agent; "+
-			"run 'gossip init NAME' first"))
+			"run '"+suggest.Command("gossip init NAME")+"' first"))
 	case len(f.Keys) == 0:
 		return cli.Failed(nothingRestored, errors.New("no agent runs on this host, "+
 			"and only an encrypted cluster can be set up from its backup; "+
@@ -128,9 +129,10 @@ func (r *restoreRun) rebuild(ctx context.Context) error {
 	case err != nil:
 		return cli.Failed(nothingRestored, err)
 	case opts.NoStart:
-		return r.Printf("%sThen restore the entries, and found the cluster:\n\n    gossip restore -found -config-dir %s %s\n\n",
+		return r.Printf("%sThen restore the entries, and found the cluster:\n\n    %s\n\n",
 			hostsetup.StartHint(result, backup.Name(f.Cluster)),
-			phrase.Argument(result.ConfigDir, "DIR"), phrase.Argument(r.input, "FILE"))
+			r.User().Command("gossip restore -found -config-dir",
+				phrase.Argument(result.ConfigDir, "DIR"), phrase.Argument(r.input, "FILE")))
 	}
 
 	// Wait for the new agent. If it does not come up, the connection below reports that.
@@ -148,9 +150,10 @@ func (r *restoreRun) rebuild(ctx context.Context) error {
 	err = cli.WithAgent(ctx, result.Agent, func(cl *client.Client) error { return r.run(ctx, cl) })
 	switch {
 	case errors.Is(err, restore.ErrClusterRuns):
-		return fmt.Errorf("%w; to remove this host, run 'gossip leave'", err)
+		return fmt.Errorf("%w; to remove this host, run '%s'", err, r.User().Command("gossip leave"))
 	case err != nil:
-		return fmt.Errorf("%w. This host is set up; to continue, run 'gossip restore -found FILE'", err)
+		return fmt.Errorf("%w. This host is set up; to continue, run '%s'",
+			err, r.User().Command("gossip restore -found FILE"))
 	}
 
 	if opts.DNS {

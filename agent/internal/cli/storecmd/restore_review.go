@@ -10,11 +10,13 @@ import (
 	"github.com/gossip/gossip/agent/internal/entries/backup"
 	"github.com/gossip/gossip/agent/internal/entries/restore"
 	"github.com/gossip/gossip/agent/internal/system/phrase"
+	"github.com/gossip/gossip/agent/x/suggest"
 )
 
-const foundingRisk = "Each host of the new cluster runs its entry handlers for the restored keys.\n" +
+var foundingRisk = "Each host of the new cluster runs its entry handlers for the restored keys.\n" +
 	"If old hosts still run, this host joins them when it reaches them. What you write here then replaces their values.\n" +
-	"To test a backup, use 'gossip init test' and 'gossip restore -other-cluster' instead.\n"
+	"To test a backup, use '" + suggest.Command("gossip init test") + "' and '" +
+	suggest.Command("gossip restore -other-cluster") + "' instead.\n"
 
 // shownRows limits each list of a preview without -check.
 const shownRows = 40

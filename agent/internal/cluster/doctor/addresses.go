@@ -6,6 +6,7 @@ import (
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/system/codes"
 	"github.com/gossip/gossip/agent/internal/system/phrase"
+	"github.com/gossip/gossip/agent/x/suggest"
 )
 
 // Addresses describes the addresses of the services in this site.
@@ -52,7 +53,9 @@ func (l *Local) serviceAddresses() (found []api.Finding) {
 				Code:  codes.SiteTokenless,
 				Text: fmt.Sprintf("all services of %s are copied, because the link has no token on %s",
 					site.Name, phrase.Some(site.Tokenless)),
-				Remedy: "create a token with `sudo gossip token new -service NAME` in that site, and set token_file in the block",
+				Remedy: "create a token with `" +
+					suggest.Command("gossip token new -service NAME") +
+					"` in that site, and set token_file in the block",
 			})
 		}
 	}

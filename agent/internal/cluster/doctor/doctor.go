@@ -11,6 +11,7 @@ import (
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/system/codes"
+	"github.com/gossip/gossip/agent/x/suggest"
 )
 
 // Answer tells whether packets arrive in one direction.
@@ -452,7 +453,7 @@ func (m *Member) view(self Local) api.Finding {
 			Level:  api.LevelWarn,
 			Code:   codes.ViewUnreliable,
 			Text:   "it does not trust its own view: " + h.Distrust,
-			Remedy: "run `gossip doctor` there",
+			Remedy: "run `" + suggest.Command("gossip doctor") + "` there",
 		}
 	case h.Alive != self.Alive:
 		return api.Finding{
@@ -460,8 +461,9 @@ func (m *Member) view(self Local) api.Finding {
 			Level: api.LevelWarn,
 			Code:  codes.ViewDiffers,
 			Text:  fmt.Sprintf("it sees %d members alive, this agent sees %d", h.Alive, self.Alive),
-			Remedy: "if that lasts for more than a minute, compare `gossip members` of both, " +
-				"and run `gossip why -all` for the missing member",
+			Remedy: "if that lasts for more than a minute, compare `" +
+				suggest.Command("gossip members") + "` of both, " +
+				"and run `" + suggest.Command("gossip why -all") + "` for the missing member",
 		}
 	default:
 		return api.Finding{

@@ -10,6 +10,7 @@ import (
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/cluster/doctor"
+	"github.com/gossip/gossip/agent/x/suggest"
 )
 
 // These are all combinations of blocked directions, with the same tests as in the agent.
@@ -134,7 +135,7 @@ func TestFindingsOfTheUnreachable(t *testing.T) {
 		{doctor.Member{Alive: true, TCPOut: doctor.No, TCPError: "timeout", UDPOut: doctor.Yes, UDPIn: doctor.No, Via: "db"}, "the agent runs, it answers through db"},
 		{doctor.Member{TCPOut: doctor.No, TCPError: "timeout"}, "check whether the host is up"},
 		// Another agent has the address.
-		{doctor.Member{Answered: "new"}, "[{address fault new answers at 10.0.0.2:7946, not web if web is gone, run `sudo gossip force-leave web`"},
+		{doctor.Member{Answered: "new"}, "[{address fault new answers at 10.0.0.2:7946, not web if web is gone, run `" + suggest.Command("gossip force-leave web") + "`"},
 		{doctor.Member{Answered: "new", Alive: true}, "[{address fault new answers at 10.0.0.2:7946, not web set -advertise"},
 		{doctor.Member{Serf: true, TCPOut: doctor.Yes, Shared: []string{"new"}}, "[{address fault new announces the same address"},
 		{doctor.Member{Serf: true, TCPOut: doctor.Yes, Query: doctor.No}, "does not answer a query"},

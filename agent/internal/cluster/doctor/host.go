@@ -11,6 +11,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/system/codes"
 	"github.com/gossip/gossip/agent/internal/system/phrase"
 	"github.com/gossip/gossip/agent/internal/system/selfcheck"
+	"github.com/gossip/gossip/agent/x/suggest"
 )
 
 const checkData = "data"
@@ -59,7 +60,8 @@ func (h Host) examine() (found []api.Finding) {
 			Level: api.LevelWarn,
 			Code:  codes.AgentCrashed,
 			Text:  "the agent crashed or hung at " + h.Crashed.Format("2006-01-02 15:04 MST"),
-			Remedy: "run `sudo gossip doctor -report FILE` for a bug report; then delete " +
+			Remedy: "run `" + suggest.Command("gossip doctor -report FILE") +
+				"` for a bug report; then delete " +
 				filepath.Join(h.Folder, selfcheck.StacksFile),
 		})
 	}
@@ -83,10 +85,12 @@ func (h Host) examine() (found []api.Finding) {
 var irreplaceable = map[string]struct{ text, remedy string }{
 	"services.json": {
 		"the services and checks that were registered at run time are lost",
-		"register them again, and check maintenance and drains with `gossip service ls`",
+		"register them again, and check maintenance and drains with `" +
+			suggest.Command("gossip service ls") + "`",
 	},
 	"queued-events.json": {"the events that waited for handlers at the last stop have not run", "send them again"},
-	"tag-changes.json":   {"the tags that were changed at run time are lost", "set them again with `sudo gossip tags`"},
+	"tag-changes.json": {"the tags that were changed at run time are lost", "set them again with `" +
+		suggest.Command("gossip tags") + "`"},
 }
 
 func (h Host) lostAddress() api.Finding {

@@ -9,6 +9,7 @@ import (
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/system/codes"
 	"github.com/gossip/gossip/agent/internal/system/phrase"
+	"github.com/gossip/gossip/agent/x/suggest"
 )
 
 // Examine returns the findings about this agent. others are the members that were tested.
@@ -149,13 +150,14 @@ func FailedMembers(names, held []string, alive int) api.Finding {
 		Check:  checkMembers,
 		Level:  api.LevelWarn,
 		Code:   codes.MembersFailed,
-		Remedy: "start them, or remove them with `sudo gossip force-leave NAME`",
+		Remedy: "start them, or remove them with `" + suggest.Command("gossip force-leave NAME") + "`",
 	}
 
 	verb := "have"
 	if len(names) == 1 {
 		verb = "has"
-		f.Remedy = "start its agent, or remove it with `sudo gossip force-leave " + phrase.Argument(names[0], "NAME") + "`"
+		f.Remedy = "start its agent, or remove it with `" +
+			suggest.Command("gossip force-leave", phrase.Argument(names[0], "NAME")) + "`"
 	}
 	if len(held) > 0 {
 		f.Remedy = "start the agent on " + phrase.Some(held) +
@@ -206,7 +208,8 @@ func (l *Local) ownView() api.Finding {
 		f.Level = api.LevelWarn
 		f.Code = codes.MembersFailed
 		f.Text += fmt.Sprintf(", %d failed", l.Failed)
-		f.Remedy = "run `gossip doctor NAME` and `gossip why NAME` for a failed member"
+		f.Remedy = "run `" + suggest.Command("gossip doctor NAME") + "` and `" +
+			suggest.Command("gossip why NAME") + "` for a failed member"
 	}
 	if l.Distrust != "" {
 		f.Level = api.LevelWarn

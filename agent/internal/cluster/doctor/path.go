@@ -7,6 +7,7 @@ import (
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/system/codes"
+	"github.com/gossip/gossip/agent/x/suggest"
 )
 
 // sharedAddress returns a finding if another agent has the member's address.
@@ -24,8 +25,9 @@ func (m *Member) sharedAddress() (api.Finding, bool) {
 	f.Remedy = "set -advertise of each agent to an address or port of its own; " +
 		"behind NAT, forward a port of its own to each host"
 	if !m.Alive {
-		f.Remedy = fmt.Sprintf("if %s is gone, run `sudo gossip force-leave %s`; "+
-			"if it runs, set its -bind or -advertise to an address of its own", m.Name, m.Name)
+		f.Remedy = fmt.Sprintf("if %s is gone, run `%s`; "+
+			"if it runs, set its -bind or -advertise to an address of its own",
+			m.Name, suggest.Command("gossip force-leave", m.Name))
 	}
 	return f, true
 }
@@ -157,7 +159,7 @@ func (m *Member) noConnection(self Local) (text, remedy string) {
 	case m.Alive:
 		text += "; the cluster has not declared it failed"
 		return text, fmt.Sprintf("packets between both hosts are lost; "+
-			"to find the direction, run `gossip doctor %s` on %s", self.Name, m.Name)
+			"to find the direction, run `%s` on %s", suggest.Command("gossip doctor", self.Name), m.Name)
 	}
 	return text, fmt.Sprintf("check whether the host is up; if it is, allow UDP and TCP port %d on %s",
 		m.Addr.Port(), m.Addr.Addr())

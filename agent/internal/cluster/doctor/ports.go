@@ -6,6 +6,7 @@ import (
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/system/codes"
 	"github.com/gossip/gossip/agent/internal/system/phrase"
+	"github.com/gossip/gossip/agent/x/suggest"
 )
 
 // ClosedPorts describes gossip ports that pass UDP, but no TCP. A firewall that admits only answers,
@@ -30,11 +31,13 @@ func (l *Local) closedPorts() (found []api.Finding) {
 
 	if callers := l.Closed.OwnFor; len(callers) > 0 {
 		add(l.Name, phrase.Some(callers),
-			fmt.Sprintf("allow port %d, TCP and UDP, in the firewall of %s; `gossip doctor` tests it", l.Addr.Port(), l.Name))
+			fmt.Sprintf("allow port %d, TCP and UDP, in the firewall of %s; `%s` tests it",
+				l.Addr.Port(), l.Name, suggest.Command("gossip doctor")))
 	}
 	if members := l.Closed.Members; len(members) > 0 {
 		add(phrase.Some(members), l.Name,
-			"allow the gossip port, TCP and UDP, in the firewall; `gossip doctor "+phrase.Argument(members[0], "NAME")+"` tests it")
+			"allow the gossip port, TCP and UDP, in the firewall; `"+
+				suggest.Command("gossip doctor", phrase.Argument(members[0], "NAME"))+"` tests it")
 	}
 	return found
 }

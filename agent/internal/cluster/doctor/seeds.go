@@ -7,6 +7,7 @@ import (
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/system/codes"
+	"github.com/gossip/gossip/agent/x/suggest"
 )
 
 // Seed is an address of a seed at which an agent answers that is no member.
@@ -62,7 +63,8 @@ func (l *Local) deadSeeds() (found []api.Finding) {
 			Level: level,
 			Code:  codes.SeedsGone,
 			Text:  "no seed of this agent runs any more, so new hosts with the same seeds cannot join",
-			Remedy: "run `sudo gossip invite`, and use the new invitation for new hosts" +
+			Remedy: "run `" + suggest.Command("gossip invite") +
+				"`, and use the new invitation for new hosts" +
 				l.remedy("", "; on this host, list live members in retry_join"),
 		})
 	}
@@ -73,15 +75,17 @@ func (l *Local) deadSeeds() (found []api.Finding) {
 func (l *Local) silentSeedsRemedy() string {
 	remedy := l.remedy(
 		"check those hosts and the firewall; "+
-			"if they no longer exist, run `sudo gossip invite` on a member, and `sudo gossip join` on this host",
-		"check those hosts and the firewall, then run `sudo gossip join`; "+
+			"if they no longer exist, run `"+suggest.Command("gossip invite")+"` on a member, and `"+
+			suggest.Command("gossip join")+"` on this host",
+		"check those hosts and the firewall, then run `"+suggest.Command("gossip join")+"`; "+
 			"if they no longer exist, list live members in retry_join",
 	)
 
 	// A new host does not get this advice, because it would found a second cluster.
 	newHost := l.Unfounded != ""
 	if l.Distrust != "" && l.Invited && !newHost {
-		remedy += "; if this is the last host, run `sudo gossip cluster found -force`"
+		remedy += "; if this is the last host, run `" +
+			suggest.Command("gossip cluster found -force") + "`"
 	}
 	return remedy
 }
@@ -98,11 +102,13 @@ func (s Seed) finding(l *Local) api.Finding {
 				"if the seed belongs to another cluster, remove it from -join and -retry-join")
 	case s.OtherStore:
 		f.Text = fmt.Sprintf("the seed %s is not joined, because it now shares another store with other hosts", s.Addr)
-		f.Remedy = fmt.Sprintf("if it has moved to another cluster, %s; otherwise run `sudo gossip join -force %s`",
-			l.remedy(otherSeeds, "remove it from -join and -retry-join"), s.Addr)
+		f.Remedy = fmt.Sprintf("if it has moved to another cluster, %s; otherwise run `%s`",
+			l.remedy(otherSeeds, "remove it from -join and -retry-join"),
+			suggest.Command("gossip join -force", s.Addr.String()))
 	default:
 		f.Text = fmt.Sprintf("the seed %s answers, but is not a member yet, so the cluster is split", s.Addr)
-		f.Remedy = fmt.Sprintf("wait for retry_interval, or run `sudo gossip join %s`", s.Addr)
+		f.Remedy = fmt.Sprintf("wait for retry_interval, or run `%s`",
+			suggest.Command("gossip join", s.Addr.String()))
 	}
 	return f
 }
@@ -120,10 +126,12 @@ func (l *Local) refusedPeer() api.Finding {
 }
 
 // Remedies for an invited agent.
-const (
-	inviteAgain = "if both belong to one cluster, run `sudo gossip invite` on a member that has the entries, " +
-		"and `sudo gossip join -move` on the host that is outside"
-	otherSeeds = "run `sudo gossip join` on this host with an invitation, and name live members with -seed"
+var (
+	inviteAgain = "if both belong to one cluster, run `" +
+		suggest.Command("gossip invite") + "` on a member that has the entries, " +
+		"and `" + suggest.Command("gossip join -move") + "` on the host that is outside"
+	otherSeeds = "run `" + suggest.Command("gossip join") +
+		"` on this host with an invitation, and name live members with -seed"
 )
 
 // remedy returns the advice that fits this agent. Its cluster name, key and seeds come either from

@@ -7,6 +7,7 @@ import (
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/system/codes"
+	"github.com/gossip/gossip/agent/x/suggest"
 )
 
 const (
@@ -24,8 +25,9 @@ func ExamineSite(site api.Site) (found []api.Finding) {
 			Level: api.LevelFault,
 			Code:  codes.SiteDown,
 			Text:  fmt.Sprintf("%s is %s: %s", site.Name, site.State, site.Problem),
-			Remedy: "`gossip sites` shows each gateway; " +
-				"if the site is no longer needed, remove its block, or run `sudo gossip sites rm`",
+			Remedy: "`" + suggest.Command("gossip sites") + "` shows each gateway; " +
+				"if the site is no longer needed, remove its block, or run `" +
+				suggest.Command("gossip sites rm") + "`",
 		}}
 	}
 
@@ -40,7 +42,8 @@ func ExamineSite(site api.Site) (found []api.Finding) {
 			}
 			if slices.Contains(g.Faults, problem) {
 				f.Level = api.LevelFault
-				f.Remedy = "repair it before an agent of the link restarts, and run `sudo gossip reload` on the gateway"
+				f.Remedy = "repair it before an agent of the link restarts, and run `" +
+					suggest.Command("gossip reload") + "` on the gateway"
 			}
 			found = append(found, f)
 		}
@@ -62,11 +65,12 @@ func ExamineRules(checks []api.FailoverCheck) (found []api.Finding) {
 	for _, c := range checks {
 		for _, text := range c.Warnings() {
 			found = append(found, api.Finding{
-				Check:  checkFailover,
-				Level:  c.Level,
-				Code:   codes.FailoverRule,
-				Text:   text,
-				Remedy: "repair the link or the other site, or change the rule; then run `gossip failover check`",
+				Check: checkFailover,
+				Level: c.Level,
+				Code:  codes.FailoverRule,
+				Text:  text,
+				Remedy: "repair the link or the other site, or change the rule; then run `" +
+					suggest.Command("gossip failover check") + "`",
 			})
 		}
 	}

@@ -2,11 +2,12 @@ package doctor
 
 import (
 	"fmt"
-	"strings"
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/system/codes"
 	"github.com/gossip/gossip/agent/internal/system/phrase"
+	"github.com/gossip/gossip/agent/internal/view/ready"
+	"github.com/gossip/gossip/agent/x/suggest"
 )
 
 // The checks of the key-value store.
@@ -41,20 +42,21 @@ func (s Stores) Examine(name string) []api.Finding {
 	switch {
 	case m.Conflict != "":
 		add(checkEntries, api.LevelFault, codes.StoreConflict, m.Conflict,
-			"on that host, run `sudo gossip cluster adopt` or `sudo gossip cluster merge`; -check shows what each would do")
+			"on that host, run `"+suggest.Command("gossip cluster adopt")+"` or `"+
+				suggest.Command("gossip cluster merge")+"`; -check shows what each would do")
 	case m.OtherStore != nil:
 		text := fmt.Sprintf("two stores: it has %v, but this agent has %v, so they exchange no entries",
 			m.OtherStore, s.Own)
-		add(checkEntries, api.LevelFault, codes.TwoStores, text,
-			strings.ReplaceAll(api.StoreRemedy, "'gossip ", "'sudo gossip "))
+		add(checkEntries, api.LevelFault, codes.TwoStores, text, ready.StoreRemedy)
 	case m.Status == api.KVOther && s.Busy:
 		add(checkEntries, api.LevelWarn, codes.EntriesDiffer, differs+", while entries are changing",
-			"run `gossip kv verify -wait 1m`")
+			"run `"+suggest.Command("gossip kv verify -wait 1m")+"`")
 	case m.Status == api.KVOther && s.TCPFails:
 		add(checkEntries, api.LevelFault, codes.EntriesDiffer, differs, "open the closed TCP port first; large entries need it")
 	case m.Status == api.KVOther:
 		add(checkEntries, api.LevelFault, codes.EntriesDiffer, differs,
-			"look into the logs of both for lines with \"kv:\", and compare their kv_limit; `gossip doctor` shows whether TCP passes")
+			"look into the logs of both for lines with \"kv:\", and compare their kv_limit; `"+
+				suggest.Command("gossip doctor")+"` shows whether TCP passes")
 	}
 
 	// Problems that the member reports itself.
@@ -72,7 +74,8 @@ func (s Stores) Examine(name string) []api.Finding {
 	service := phrase.Service(m.FailingKey)
 	if m.Failing == 1 && service != "" {
 		add(checkHandlers, api.LevelFault, codes.InstallFailing, "the install of "+service+" fails",
-			"run `sudo gossip deploy "+phrase.Argument(service, "NAME")+"` for the error; "+
+			"run `"+suggest.Command("gossip deploy", phrase.Argument(service, "NAME"))+
+				"` for the error; "+
 				"outside a deploy, the agent repeats the install until it succeeds")
 	} else if m.Failing > 0 {
 		text := fmt.Sprintf("the handler of the entry %q fails", m.FailingKey)
@@ -84,10 +87,10 @@ func (s Stores) Examine(name string) []api.Finding {
 		// neither protected nor rolled out.
 		remedy := "repair the handler on that host"
 		if m.Failing == 1 && s.Plain[m.FailingKey] {
-			remedy = "`sudo gossip kv rollback KEY` restores the earlier value"
+			remedy = "`" + suggest.Command("gossip kv rollback KEY") + "` restores the earlier value"
 		}
 		add(checkHandlers, api.LevelFault, codes.HandlerFailing, text,
-			"run `sudo gossip kv status KEY` for their output; "+remedy)
+			"run `"+suggest.Command("gossip kv status KEY")+"` for their output; "+remedy)
 	}
 
 	// A long job is no fault. The text names neither script nor event, which not each reader may see.
@@ -114,7 +117,7 @@ func (s Stores) examineOwn(name string) []api.Finding {
 			Level:  api.LevelWarn,
 			Code:   codes.StoreFrozen,
 			Text:   "the store is frozen",
-			Remedy: "run `sudo gossip kv thaw` to allow writes",
+			Remedy: "run `" + suggest.Command("gossip kv thaw") + "` to allow writes",
 		})
 	}
 	return found

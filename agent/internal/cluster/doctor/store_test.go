@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/x/suggest"
 )
 
 func TestVerdictNamesProblems(t *testing.T) {
@@ -38,7 +39,7 @@ func TestVerdictNamesProblems(t *testing.T) {
 func TestFailedInstallNamesItsService(t *testing.T) {
 	t.Parallel()
 	s := Stores{Members: map[string]api.KVMember{"a": {Failing: 1, FailingKey: api.DeployKey("web")}}}
-	if f := s.Examine("a")[0]; f.Text != "the install of web fails" || !strings.HasPrefix(f.Remedy, "run `sudo gossip deploy web` ") {
+	if f := s.Examine("a")[0]; f.Text != "the install of web fails" || !strings.HasPrefix(f.Remedy, "run `"+suggest.Command("gossip deploy web")+"` ") {
 		t.Errorf("got %+v", f)
 	}
 }
@@ -48,7 +49,7 @@ func TestRemedyForAHandlerWorksAsPrinted(t *testing.T) {
 	t.Parallel()
 	s := Stores{Members: map[string]api.KVMember{"a": {Failing: 1, FailingKey: "k"}}, Plain: map[string]bool{"k": true}}
 	remedy := s.Examine("a")[0].Remedy
-	for _, want := range []string{"`sudo gossip kv status ", "`sudo gossip kv rollback "} {
+	for _, want := range []string{"`" + suggest.Command("gossip kv status") + " ", "`" + suggest.Command("gossip kv rollback") + " "} {
 		if !strings.Contains(remedy, want) {
 			t.Errorf("got %q, want %q", remedy, want)
 		}

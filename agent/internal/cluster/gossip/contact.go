@@ -11,12 +11,13 @@ import (
 	"github.com/gossip/gossip/agent/internal/cluster/gossip/transport"
 	"github.com/gossip/gossip/agent/internal/cluster/state"
 	"github.com/gossip/gossip/agent/internal/wire"
+	"github.com/gossip/gossip/agent/x/suggest"
 )
 
 // ErrStranger means that the agent at an address belongs to another cluster. It is also an
 // ErrRefused.
 var ErrStranger error = refused{errors.New("the agent at this address belongs to another cluster; " +
-	"if the clusters should be one, run 'gossip join'")}
+	"if the clusters should be one, run '" + suggest.Command("gossip join") + "'")}
 
 // Verify returns ErrStranger unless the agent at an address belongs to this cluster. name is the
 // member that had the address, and may be empty. The peer learns nothing of this cluster.

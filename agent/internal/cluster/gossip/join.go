@@ -15,6 +15,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/cluster/gossip/mlprivate"
 	"github.com/gossip/gossip/agent/internal/cluster/gossip/transport"
 	"github.com/gossip/gossip/agent/internal/cluster/history"
+	"github.com/gossip/gossip/agent/x/suggest"
 )
 
 // JoinError lists, in order, the addresses that could not be joined and why.
@@ -356,7 +357,9 @@ func explain(err error, encrypted, invited bool, cluster string) error {
 	// mislead.
 	if isRefusal && invited {
 		hint = "if the peer belongs to the cluster of this host, " +
-			"run 'gossip invite' on a member that has the entries, and 'gossip join -move' on the host that is outside"
+			"run '" + suggest.Command("gossip invite") +
+			"' on a member that has the entries, and '" +
+			suggest.Command("gossip join -move") + "' on the host that is outside"
 	}
 	err = fmt.Errorf("%w (%s)", err, hint)
 	if isRefusal {

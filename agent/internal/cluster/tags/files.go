@@ -12,6 +12,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/system/jsontext"
 	"github.com/gossip/gossip/agent/x/format"
 	"github.com/gossip/gossip/agent/x/safefile"
+	"github.com/gossip/gossip/agent/x/suggest"
 	"github.com/gossip/gossip/agent/x/textfile"
 )
 
@@ -53,7 +54,7 @@ func (s *Set) Restore(dir string, unusable error) error {
 	// A missing file, for which data is nil, has no changes. A damaged one is set aside.
 	var last saved
 	if err := json.Unmarshal(data, &last); err != nil && data != nil {
-		s.file.SetAside(err, "set its tags again with 'gossip tags'")
+		s.file.SetAside(err, "set its tags again with '"+suggest.Command("gossip tags")+"'")
 		last = saved{}
 	}
 	if len(last.Changes) == 0 {
@@ -118,7 +119,8 @@ func (s *Set) readTagsFile() error {
 		if !cutOff {
 			return fmt.Errorf("failed to decode tags file %s: want a JSON object of strings: %w", path, err)
 		}
-		s.cfg.Log.Warn("the tags file is damaged and tags may be missing; set them again with 'gossip tags'",
+		s.cfg.Log.Warn("the tags file is damaged and tags may be missing; set them again with '"+
+			suggest.Command("gossip tags")+"'",
 			"file", path)
 
 		// Keys and values alternate. The last key may have lost its value.

@@ -18,6 +18,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/gossip/gossip/agent/x/suggest"
 	"github.com/gossip/gossip/agent/x/textfile"
 )
 
@@ -145,7 +146,8 @@ func readKey(r io.Reader, kind, service string, size int) ([]byte, error) {
 		return nil, errors.New("the key is empty")
 	}
 	if m == nil {
-		return nil, fmt.Errorf("this is no %s key; 'gossip service keygen' writes one", kind)
+		return nil, fmt.Errorf("this is no %s key; '%s' writes one",
+			kind, suggest.Command("gossip service keygen"))
 	}
 
 	foundKind := m[1]

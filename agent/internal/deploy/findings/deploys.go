@@ -9,6 +9,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/system/codes"
 	"github.com/gossip/gossip/agent/internal/system/phrase"
 	"github.com/gossip/gossip/agent/service"
+	"github.com/gossip/gossip/agent/x/suggest"
 )
 
 // addDeploys adds the services that do not run their release, or may answer with another one.
@@ -47,13 +48,14 @@ func (l *list) addHostsWithoutRelease(s api.DeployStatus) {
 	}
 
 	if len(unhandled) > 0 {
-		remedy := "run `sudo gossip service init " + phrase.Argument(s.Service, "NAME") + " ...` there"
+		remedy := "run `" +
+			suggest.Command("gossip service init", phrase.Argument(s.Service, "NAME"), "...") + "` there"
 		f := problems.NewFinding(api.LevelWarn, codes.HandlerMissing, checkDeploys, remedy,
 			"%s gets traffic on %s, but has no handler for its deploys there", s.Service, phrase.Some(unhandled))
 		l.Add("service "+s.Service+" has hosts without its handler", s.Service, f)
 	}
 	if len(behind) > 0 {
-		remedy := problems.RunAdvice("deploy", s.Service, "NAME")
+		remedy := problems.RunAdvice(suggest.Command("gossip deploy", phrase.Argument(s.Service, "NAME")))
 		f := problems.NewFinding(api.LevelWarn, codes.ReleaseMissing, checkDeploys, remedy,
 			"%s gets traffic on %s, but its release %s is not installed there",
 			s.Service, phrase.Some(behind), bundle.Name(s.Release, s.Files))
@@ -91,8 +93,8 @@ func WithoutHosts(s api.DeployStatus) bool { return s.Release != "" && len(s.Hos
 func (l *list) addWithoutHosts(s api.DeployStatus) {
 	name := phrase.Argument(s.Service, "NAME")
 	f := problems.NewFinding(api.LevelWarn, codes.NoHosts, checkDeploys,
-		"start its hosts, or run `sudo gossip service init "+name+" ...` on another; "+
-			"if it is no longer needed, run `sudo gossip deploy "+name+" -retire`",
+		"start its hosts, or run `"+suggest.Command("gossip service init", name, "...")+"` on another; "+
+			"if it is no longer needed, run `"+suggest.Command("gossip deploy", name, "-retire")+"`",
 		"%s has the release %s, but no host", s.Service, bundle.Name(s.Release, s.Files))
 	if s.Balanced {
 		f.Level = api.LevelFault

@@ -8,6 +8,7 @@ import (
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/backend/problems"
 	"github.com/gossip/gossip/agent/service"
+	"github.com/gossip/gossip/agent/x/suggest"
 )
 
 func problemsOf(s api.DeployStatus) []problems.Problem {
@@ -48,7 +49,7 @@ func TestReleaseWithoutHosts(t *testing.T) {
 			Nodes:   api.MembersResponse{Members: []api.Member{{Name: "gone", Status: api.StatusLeft, Tags: map[string]string{"svc:web": "80"}}}},
 			Deploys: Of(nil, []api.DeployStatus{{Service: "web", Release: "v1", Balanced: balanced}}),
 		})
-		if len(found) != 1 || found[0].Level != want || found[0].Code != "no-hosts" || !strings.Contains(found[0].Remedy, "`sudo gossip deploy web -retire`") {
+		if len(found) != 1 || found[0].Level != want || found[0].Code != "no-hosts" || !strings.Contains(found[0].Remedy, "`"+suggest.Command("gossip deploy web -retire")+"`") {
 			t.Errorf("balanced %v: %+v", balanced, found)
 		}
 	}

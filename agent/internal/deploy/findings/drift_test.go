@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/x/suggest"
 )
 
 func TestDriftOnlyWarns(t *testing.T) {
@@ -24,7 +25,7 @@ func TestDriftOnlyWarns(t *testing.T) {
 		got = append(got, fmt.Sprintf("%s %s %s: %s", p.Level, p.Code, p.Text, p.Remedy))
 	}
 	want := []string{
-		"warn drift web on a, b: db is stopped: run `sudo gossip deploy web v2` to repair it",
+		"warn drift web on a, b: db is stopped: run `" + suggest.Command("gossip deploy web v2") + "` to repair it",
 		"warn drift web on a: queue is outdated: recreate it",
 	}
 	if !slices.Equal(got, want) {

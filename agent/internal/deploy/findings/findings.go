@@ -8,7 +8,9 @@ import (
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/backend/problems"
 	"github.com/gossip/gossip/agent/internal/system/codes"
+	"github.com/gossip/gossip/agent/internal/system/phrase"
 	"github.com/gossip/gossip/agent/service"
+	"github.com/gossip/gossip/agent/x/suggest"
 )
 
 // Values of api.Finding.Check.
@@ -38,16 +40,17 @@ func (l *list) addRollouts(rollouts []api.Rollout) {
 		}
 
 		title := fmt.Sprintf("the rollout of %s is %s", r.Key, r.State)
-		remedy := problems.RunAdvice("rollout status", r.Key, "KEY")
+		remedy := problems.RunAdvice(suggest.Command("gossip rollout status", phrase.Argument(r.Key, "KEY")))
 		if r.Options.Deploy {
 			title = fmt.Sprintf("the deploy of %s is %s", r.Options.Service, r.State)
-			remedy = problems.RunAdvice("deploy", r.Options.Service, "NAME")
+			remedy = problems.RunAdvice(suggest.Command("gossip deploy", phrase.Argument(r.Options.Service, "NAME")))
 		}
 
 		code := codes.RollingBack
 		if r.State == api.RolloutPaused {
 			code = codes.RolloutPaused
-			remedy += ", then `sudo gossip rollout resume` or `abort` with the ID " + r.ID
+			remedy += ", then `" +
+				suggest.Command("gossip rollout resume") + "` or `abort` with the ID " + r.ID
 		}
 		l.Add(title, r.ID, problems.NewFinding(api.LevelWarn, code, checkRollouts, remedy, "%s: %s", title, r.Reason))
 	}

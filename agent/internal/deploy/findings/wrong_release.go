@@ -9,6 +9,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/backend/problems"
 	"github.com/gossip/gossip/agent/internal/system/codes"
 	"github.com/gossip/gossip/agent/internal/system/phrase"
+	"github.com/gossip/gossip/agent/x/suggest"
 )
 
 // differenceGrace is how long a difference is no problem, so that a restart of a container raises no alarm.
@@ -99,10 +100,12 @@ func (g differenceGroup) warning(service, remedy string) api.Finding {
 
 func repairAdvice(s api.DeployStatus) string {
 	if s.Unfinished() != nil { // the repair would replace the deploy
-		return problems.RunAdvice("deploy", s.Service, "NAME") + "; when its deploy has ended, deploy the release again to repair it"
+		return problems.RunAdvice(suggest.Command("gossip deploy", phrase.Argument(s.Service, "NAME"))) +
+			"; when its deploy has ended, deploy the release again to repair it"
 	}
-	return "run `sudo gossip deploy " + phrase.Argument(s.Service, "NAME") + " " +
-		phrase.Argument(s.Release, "RELEASE") + "` to repair it"
+	return "run `" +
+		suggest.Command("gossip deploy", phrase.Argument(s.Service, "NAME"), phrase.Argument(s.Release, "RELEASE")) +
+		"` to repair it"
 }
 
 // mayHave reports whether a part belongs to the release on a host, or whether that is not known. With

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/x/suggest"
 )
 
 // seen returns a host with the parts app and worker, of which one differs.
@@ -53,7 +54,7 @@ func TestDifferences(t *testing.T) {
 			for _, p := range problemsOf(s) {
 				got = append(got, fmt.Sprintf("%s %s %s", p.Level, p.Code, p.Text))
 				repairs := state.Ended() && name != "tolerated" && name != "unknown"
-				if strings.Contains(p.Remedy, "`sudo gossip deploy web v2`") != repairs || p.Subject != "web" {
+				if strings.Contains(p.Remedy, "`"+suggest.Command("gossip deploy web v2")+"`") != repairs || p.Subject != "web" {
 					t.Errorf("%s, %s: %+v", name, state, p)
 				}
 			}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/gossip/gossip/agent/internal/deploy/bundle"
 	"github.com/gossip/gossip/agent/x/safefile"
+	"github.com/gossip/gossip/agent/x/suggest"
 )
 
 // This file stores the host keys. signed.go refuses releases that they do not verify.
@@ -45,7 +46,8 @@ func (in Installer) Keys() (keys Keys, err error) {
 		if key, parseErr := bundle.ReadHostKey(strings.NewReader(line), in.Service); parseErr == nil {
 			keys = append(keys, key)
 		} else {
-			err = fmt.Errorf("%w; run 'sudo gossip service init %s -key-file HOST-KEY'", ErrDamagedKey, in.Service)
+			err = fmt.Errorf("%w; run '%s'",
+				ErrDamagedKey, suggest.Command("gossip service init", in.Service, "-key-file HOST-KEY"))
 		}
 	}
 	return keys, err

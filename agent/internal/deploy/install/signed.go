@@ -10,6 +10,7 @@ import (
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/deploy/bundle"
 	"github.com/gossip/gossip/agent/internal/deploy/install/protocol"
+	"github.com/gossip/gossip/agent/x/suggest"
 )
 
 // This file decides which releases root accepts. A release with files is signed; a plain tag is
@@ -132,9 +133,10 @@ func (in Installer) admit(order protocol.Order, value []byte, s state) (job, err
 		err = errors.New("invalid request")
 	case needsKey && len(keys) == 0:
 		err = fmt.Errorf("this host has no key for releases with files; "+
-			"run 'sudo gossip service init %s -key-file HOST-KEY'", in.Service)
+			"run '%s'", suggest.Command("gossip service init", in.Service, "-key-file HOST-KEY"))
 	case hasFiles && in.Compose == "" && in.Dir == "":
-		err = errors.New("this host has no folder for files; run 'sudo gossip service init' with -dir")
+		err = errors.New("this host has no folder for files; run '" +
+			suggest.Command("gossip service init") + "' with -dir")
 
 	case hasFiles:
 		// The signed header names the release, whatever the order says.

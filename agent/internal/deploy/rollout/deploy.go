@@ -13,6 +13,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/system/phrase"
 	"github.com/gossip/gossip/agent/internal/view"
 	"github.com/gossip/gossip/agent/service"
+	"github.com/gossip/gossip/agent/x/suggest"
 )
 
 // This file has the rules for the plan of a deploy.
@@ -132,14 +133,15 @@ func refusal(name string, hosts []api.DeployHost) error {
 	unchecked := in(api.HostNoCheck)
 	anyIncluded := slices.ContainsFunc(hosts, func(h api.DeployHost) bool { return !h.State.LeftOut() })
 
-	prepare := "'sudo gossip service init " + phrase.Argument(name, "NAME") + " -port PORT -check PATH -compose FILE'"
+	prepare := "'" +
+		suggest.Command("gossip service init", phrase.Argument(name, "NAME"), "-port PORT -check PATH -compose FILE") + "'"
 	switch {
 	case len(hosts) == 0:
-		return fmt.Errorf("no host has a service %q; check the name with 'gossip service ls -all', or run %s on its hosts",
-			name, prepare)
+		return fmt.Errorf("no host has a service %q; check the name with '%s', or run %s on its hosts",
+			name, suggest.Command("gossip service ls -all"), prepare)
 	case len(serf) > 0:
-		return fmt.Errorf("the agent is Serf on %s; replace it with gossip, or use 'gossip rollout start'",
-			phrase.Some(serf))
+		return fmt.Errorf("the agent is Serf on %s; replace it with gossip, or use '%s'",
+			phrase.Some(serf), suggest.Command("gossip rollout start"))
 	case len(unhandled) > 0:
 		return fmt.Errorf("%s has no handler for %s on %s; run %s there",
 			name, api.DeployKey(name), phrase.Some(unhandled), prepare)
@@ -147,8 +149,8 @@ func refusal(name string, hosts []api.DeployHost) error {
 		return fmt.Errorf("%s has no check on %s, so a broken release would pass; add one, or run %s there",
 			name, phrase.Some(unchecked), prepare)
 	case !anyIncluded:
-		return fmt.Errorf("each host of %s is down or in maintenance; see 'gossip why -service %s'",
-			name, phrase.Argument(name, "NAME"))
+		return fmt.Errorf("each host of %s is down or in maintenance; see '%s'",
+			name, suggest.Command("gossip why -service", phrase.Argument(name, "NAME")))
 	}
 	return nil
 }

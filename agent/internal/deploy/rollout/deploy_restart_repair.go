@@ -9,6 +9,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/deploy/rollout/decide"
 	"github.com/gossip/gossip/agent/internal/deploy/rollout/kind"
 	"github.com/gossip/gossip/agent/internal/system/phrase"
+	"github.com/gossip/gossip/agent/x/suggest"
 )
 
 // This file has the plans of restarts and repairs, which install the stable release again.
@@ -25,7 +26,8 @@ func checkReinstall(k kind.Kind, hosts []api.DeployHost) error {
 	switch {
 	case k == kind.Restart && len(unable) > 0:
 		return fmt.Errorf("nothing would restart on %s; "+
-			"a restart requires 'gossip service init' with -compose or -run", phrase.Some(unable))
+			"a restart requires '%s' with -compose or -run",
+			phrase.Some(unable), suggest.Command("gossip service init"))
 	case k == kind.Repair && !slices.ContainsFunc(hosts, api.DeployHost.NeedsRepair):
 		return errors.New("no host needs a repair")
 	}

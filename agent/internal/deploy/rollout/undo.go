@@ -9,9 +9,11 @@ import (
 	"github.com/gossip/gossip/agent/internal/deploy/rollout/decide"
 	"github.com/gossip/gossip/agent/internal/deploy/rollout/kind"
 	"github.com/gossip/gossip/agent/internal/entries/kv"
+	"github.com/gossip/gossip/agent/x/suggest"
 )
 
-const undoRemedy = "find the value with 'gossip kv history', and use 'gossip rollout start'"
+var undoRemedy = "find the value with '" + suggest.Command("gossip kv history") + "', and use '" +
+	suggest.Command("gossip rollout start") + "'"
 
 // Undoing returns the request that undoes the latest promotion of a key.
 func (m *Manager) Undoing(req api.RolloutUndoRequest) (Request, error) {
@@ -165,7 +167,8 @@ func undoable(last decide.Rollout, promoted *decide.Plan, id string) error {
 	repeated := promoted != nil && last.Plan.Undoes == promoted.ID // this undo was started before
 	switch {
 	case active(last) && !repeated:
-		return fmt.Errorf("rollout %s of %q has not ended; 'gossip rollout abort' undoes it", last.Plan.ID, key)
+		return fmt.Errorf("rollout %s of %q has not ended; '%s' undoes it",
+			last.Plan.ID, key, suggest.Command("gossip rollout abort"))
 	case promoted == nil:
 		return fmt.Errorf("no rollout that is still kept has brought the present value of %q; %s", key, undoRemedy)
 	case id == promoted.ID, id == "" && repeated:

@@ -8,6 +8,7 @@ import (
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/deploy/install/protocol"
 	"github.com/gossip/gossip/agent/internal/setup"
+	"github.com/gossip/gossip/agent/x/suggest"
 )
 
 // localAgent adds the questions about releases.
@@ -30,7 +31,7 @@ func (a localAgent) checkNoMigration(ctx context.Context, name string) error {
 	for _, m := range r.Members {
 		if m.Name == a.Name && m.Code == protocol.WaitMigration {
 			return fmt.Errorf("a deploy of %s runs a migration on this host, which an install would stop; "+
-				"wait for its end, or run 'gossip rollout abort %s'", name, r.ID)
+				"wait for its end, or run '%s'", name, suggest.Command("gossip rollout abort", r.ID))
 		}
 	}
 	return nil

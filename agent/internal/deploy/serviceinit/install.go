@@ -8,6 +8,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/deploy/install"
 	"github.com/gossip/gossip/agent/internal/deploy/install/protocol"
 	"github.com/gossip/gossip/agent/internal/setup"
+	"github.com/gossip/gossip/agent/x/suggest"
 )
 
 func (s *serviceRun) installer() install.Installer { return install.New(*s.plan.spec) }
@@ -24,7 +25,8 @@ func (s *serviceRun) decideRelease(ctx context.Context, serves bool) error {
 
 	hasRelease := s.result.Release != ""
 	if s.Reinstall && !hasRelease {
-		err := fmt.Errorf("the cluster has no release of %s; use 'gossip deploy %[1]s RELEASE'", s.Name)
+		err := fmt.Errorf("the cluster has no release of %s; use '%s'",
+			s.Name, suggest.Command("gossip deploy", s.Name, "RELEASE"))
 		if !s.DryRun {
 			// The first deploy may have failed here. Let the installer forget that release, or it
 			// would skip it in the deploy that the error suggests.

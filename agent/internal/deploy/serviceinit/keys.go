@@ -12,6 +12,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/deploy/install"
 	"github.com/gossip/gossip/agent/internal/setup"
 	"github.com/gossip/gossip/agent/internal/system/life"
+	"github.com/gossip/gossip/agent/x/suggest"
 )
 
 // keyPlan is the host keys of a service after the command.
@@ -91,7 +92,8 @@ func (s *serviceRun) checkKeys() error {
 		// The service has no installer, and gets no key.
 	case len(s.keys.keys) == 0:
 		if spec.Dir != "" && !s.keys.removes {
-			return errors.New("-dir needs -key-file; 'gossip service keygen' writes the keys")
+			return errors.New("-dir needs -key-file; '" +
+				suggest.Command("gossip service keygen") + "' writes the keys")
 		}
 	case spec == nil, spec.Compose == "" && spec.Dir == "":
 		return fmt.Errorf("with a key, %s needs a folder for its files; use -compose or -dir", s.Name)
@@ -173,7 +175,8 @@ func (s *serviceRun) Confirm(ctx context.Context) {
 			return
 		}
 		if err != nil || life.Sleep(ctx, 2*setup.AskPause) != nil {
-			s.Note("Warning: the agent has not confirmed the keys; see 'gossip deploy " + s.Name + "'.")
+			s.Note("Warning: the agent has not confirmed the keys; see '" +
+				suggest.Command("gossip deploy", s.Name) + "'.")
 			return
 		}
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/system/codes"
+	"github.com/gossip/gossip/agent/x/suggest"
 	"github.com/gossip/gossip/dnsserver/dnsclient"
 )
 
@@ -102,14 +103,16 @@ func (c *check) agent(ctx context.Context) (code int) {
 	switch {
 	case err != nil:
 		c.add(agentCheck, api.LevelFault, codes.DNSDown,
-			"start an agent with DNS on this host (see the section dns of 'gossip info'), "+
+			"start an agent with DNS on this host (see the section dns of '"+
+				suggest.Command("gossip info")+"'), "+
 				"or set its address with -dns-addr",
 			"nothing answers at %s: %v", c.cfg.Server, cause(err))
 		return CodeNoAgent
 	case a.Rcode == "SERVFAIL":
 		c.add(agentCheck, api.LevelFault, codes.NotReady,
-			"run 'gossip doctor' for the cause; "+
-				"on a new host, run 'gossip join' with the output of 'gossip invite' on a member",
+			"run '"+suggest.Command("gossip doctor")+"' for the cause; "+
+				"on a new host, run '"+suggest.Command("gossip join")+"' with the output of '"+
+				suggest.Command("gossip invite")+"' on a member",
 			"%s answers, but the agent has not joined its cluster yet%s", c.cfg.Server, because(a))
 		return CodeNotReady
 	case a.Rcode == "REFUSED":
@@ -271,7 +274,8 @@ func (c *check) resolver(ctx context.Context, server string, place int) {
 func (c *check) diagnoseFailure(ctx context.Context, q dnsclient.Question, a dnsclient.Answer) {
 	if c.bogus(ctx, q) {
 		c.add(resolverCheck, api.LevelFault, codes.ResolverValidates,
-			"exempt the zone from validation, or add its key: 'gossip dns snippet' prints the configuration",
+			"exempt the zone from validation, or add its key: '"+
+				suggest.Command("gossip dns snippet")+"' prints the configuration",
 			"%s forwards %s, but rejects the answer, because DNSSEC validation fails%s",
 			q.Server, c.cfg.Zone, because(a))
 		return
@@ -294,9 +298,12 @@ func (c *check) forwardRemedy(server string) string {
 	addr, err := netip.ParseAddr(host)
 	switch {
 	case err == nil && addr == netip.AddrFrom4([4]byte{127, 0, 0, 53}):
-		return "install the output of 'gossip dns snippet systemd-resolved' where its first line says"
+		return "install the output of '" +
+			suggest.Command("gossip dns snippet systemd-resolved") + "' where its first line says"
 	case err == nil && addr.IsLoopback():
-		return "install the output of 'gossip dns snippet dnsmasq' (or unbound, or bind) where its first line says"
+		return "install the output of '" +
+			suggest.Command("gossip dns snippet dnsmasq") +
+			"' (or unbound, or bind) where its first line says"
 	}
 	text := "ask its administrator to forward the zone to an agent that it can reach, " +
 		"or run a resolver on this host (docs/reference/dns/resolvers.md has the steps for NetworkManager and systemd-resolved)"

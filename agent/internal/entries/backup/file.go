@@ -18,6 +18,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/access"
 	"github.com/gossip/gossip/agent/internal/entries/export"
 	"github.com/gossip/gossip/agent/x/format"
+	"github.com/gossip/gossip/agent/x/suggest"
 )
 
 // File is a backup. It has secrets.
@@ -121,7 +122,8 @@ func versionOf(text []byte) (int, error) {
 	case len(text) == 0:
 		return 0, errors.New("the file is empty")
 	case text[0] == '[':
-		return 0, errors.New("the file is not from 'gossip backup'; for the output of 'kv export', use 'gossip kv import'")
+		return 0, errors.New("the file is not from 'gossip backup'; for the output of 'kv export', use '" +
+			suggest.Command("gossip kv import") + "'")
 	case json.Unmarshal(text, &head) != nil || head.Type != "gossip backup":
 		return 0, errors.New("the file is not from 'gossip backup', or it was cut or edited")
 	}

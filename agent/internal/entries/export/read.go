@@ -15,6 +15,7 @@ import (
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/entries/kv"
 	"github.com/gossip/gossip/agent/internal/system/jsontext"
+	"github.com/gossip/gossip/agent/x/suggest"
 )
 
 // Error is a mistake in an export.
@@ -129,7 +130,7 @@ func (p *parser) list() ([]api.Entry, error) {
 	}
 	if t, err := p.token(); err != nil || t != json.Delim('[') {
 		return nil, errors.New("the input is not the output of 'kv export', which begins with [; " +
-			"for a backup, use 'gossip restore'")
+			"for a backup, use '" + suggest.Command("gossip restore") + "'")
 	}
 
 	var entries []api.Entry

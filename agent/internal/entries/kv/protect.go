@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/gossip/gossip/agent/x/suggest"
 )
 
 // ProtectPrefix and a key are the mark of a key that only Promote and Repair may change. The mark is an
@@ -89,7 +91,8 @@ func (s *Store) newMarks(keys []string) (marks []Write, err error) {
 		}
 	}
 	if len(marks) > 0 && len(s.protectedKeys(""))+len(marks) > maxMarks {
-		return nil, fmt.Errorf("at most %d keys can be protected; remove marks with 'gossip kv unprotect'", maxMarks)
+		return nil, fmt.Errorf("at most %d keys can be protected; remove marks with '%s'",
+			maxMarks, suggest.Command("gossip kv unprotect"))
 	}
 	return marks, nil
 }

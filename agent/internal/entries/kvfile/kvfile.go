@@ -28,6 +28,7 @@ import (
 
 	"github.com/gossip/gossip/agent/internal/entries/kv"
 	"github.com/gossip/gossip/agent/x/safefile"
+	"github.com/gossip/gossip/agent/x/suggest"
 )
 
 // minSize is the size of the smallest file that bbolt accepts.
@@ -399,7 +400,8 @@ func (f *File) checkName() error {
 	replaced := err == nil && !os.SameFile(open, named)
 	if replaced || errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("%s was deleted or replaced while the agent runs; restart the agent, "+
-			"after 'gossip kv export' if no other member has its entries", f.cfg.Path)
+			"after '%s' if no other member has its entries", f.cfg.Path,
+			suggest.Command("gossip kv export"))
 	}
 	return err
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/gossip/gossip/agent/client"
 	"github.com/gossip/gossip/agent/internal/entries/backup"
 	"github.com/gossip/gossip/agent/internal/entries/importer"
+	"github.com/gossip/gossip/agent/x/suggest"
 )
 
 // Request is a backup with the user's choices. The cluster either runs, or is lost. In the second
@@ -168,7 +169,7 @@ func (r *Request) Rebuilds(agent api.BackupResponse) bool { return isNew(agent) 
 // ErrClusterRuns ends a rebuild if the cluster still exists. A cluster contacts the addresses of
 // its former members, so it can reach a new agent before the restore.
 var ErrClusterRuns = errors.New("the cluster is not lost: this agent is its member, and has entries that differ from the backup; " +
-	"to replace them, run 'gossip restore' without -found")
+	"to replace them, run '" + suggest.Command("gossip restore") + "' without -found")
 
 // ErrPartialFounding refuses to found a cluster with a selection of keys.
 var ErrPartialFounding = errors.New("a cluster can only be founded with the whole backup; remove -key and -key-prefix")
@@ -178,7 +179,8 @@ func (r *Request) checkFounding() error {
 	switch {
 	case !r.Found && !r.Check:
 		return errors.New("the agent has reached no member with the entries of its cluster; " +
-			"if all hosts were lost, add -found; otherwise see 'gossip doctor'")
+			"if all hosts were lost, add -found; otherwise see '" +
+			suggest.Command("gossip doctor") + "'")
 	case !r.Selection.All():
 		return ErrPartialFounding
 	}

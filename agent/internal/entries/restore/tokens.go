@@ -8,6 +8,7 @@ import (
 	"github.com/gossip/gossip/agent/client"
 	"github.com/gossip/gossip/agent/internal/access"
 	"github.com/gossip/gossip/agent/internal/entries/kv"
+	"github.com/gossip/gossip/agent/x/suggest"
 )
 
 // This file decides which tokens a restore brings. Another cluster gets them only on request, and
@@ -82,7 +83,7 @@ func (r *Request) planTokens(ctx context.Context, cl *client.Client, agent api.B
 
 	if added {
 		p.Warnings = append(p.Warnings, "this store knows no revocation of the added tokens; if you have revoked one since "+
-			r.File.Date()+", run 'gossip token rm' again")
+			r.File.Date()+", run '"+suggest.Command("gossip token rm")+"' again")
 	}
 	if added && !agent.ClusterTokens {
 		p.Warnings = append(p.Warnings, "this agent accepts the added tokens only with the setting cluster_tokens = true")

@@ -23,6 +23,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/sites"
 	"github.com/gossip/gossip/agent/internal/sites/failover"
 	"github.com/gossip/gossip/agent/internal/view"
+	"github.com/gossip/gossip/agent/x/suggest"
 )
 
 // Prefix is where the API is served.
@@ -379,7 +380,8 @@ var refused = []struct {
 	{"coordinate/datacenters", http.StatusNotImplemented, "sites share no coordinates; /v1/gossip/sites has their round trips"},
 	{"agent/metrics", http.StatusNotImplemented, "the metrics are at /metrics, in the format of Prometheus"},
 	{"agent/host", http.StatusNotImplemented, "the agent does not describe its host; /v1/gossip/info has its statistics"},
-	{"agent/monitor", http.StatusNotImplemented, "to read the log, run 'gossip monitor'"},
+	{"agent/monitor", http.StatusNotImplemented, "to read the log, run '" +
+		suggest.Command("gossip monitor") + "'"},
 }
 
 const (

@@ -8,6 +8,7 @@ import (
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/simulation/inmemory"
 	"github.com/gossip/gossip/agent/internal/view"
+	"github.com/gossip/gossip/agent/internal/view/ready"
 )
 
 // Want checks that hosts are ready, and have exactly these entries.
@@ -59,7 +60,7 @@ func (f Fleet) WantConflict(entries string, hosts ...int) {
 		_, rollout := a.Client().RolloutStart(ctx, api.RolloutStartRequest{Key: "db", Options: api.RolloutOptions{Members: []string{inmemory.Name(i)}}})
 		_, rules := a.Client().FailoverList(ctx)
 		for n, err := range []error{a.Ready(), read, write, watch, history, status, freeze, rollout, rules} {
-			if text := fmt.Sprint(err); !strings.Contains(text, "conflict") || !strings.Contains(text, api.StoreRemedy) {
+			if text := fmt.Sprint(err); !strings.Contains(text, "conflict") || !strings.Contains(text, ready.StoreRemedy) {
 				f.T.Errorf("host %d, request %d: got %v", i, n, err)
 			}
 		}

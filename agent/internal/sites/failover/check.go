@@ -8,6 +8,7 @@ import (
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/registry/definition"
 	"github.com/gossip/gossip/agent/internal/system/phrase"
+	"github.com/gossip/gossip/agent/x/suggest"
 )
 
 // Service is a service that a rule applies to.
@@ -91,7 +92,8 @@ func Unreadable(service string, err error) api.FailoverCheck {
 
 // MissingProblem describes sites that no gateway follows.
 func MissingProblem(sites []string) string {
-	return "no gateway follows " + strings.Join(sites, ", ") + ", so failover skips it; see 'gossip sites'"
+	return "no gateway follows " + strings.Join(sites, ", ") + ", so failover skips it; see '" +
+		suggest.Command("gossip sites") + "'"
 }
 
 // linkProblems describes the sites of a rule that have no gateway, are not up, or will lose their
@@ -113,9 +115,11 @@ func linkProblems(r api.FailoverRule, sites []Site) (problems []string) {
 
 	for _, s := range order(r, sites) {
 		if !s.Reachable {
-			problems = append(problems, s.Name+" is not up, so failover skips it; see 'gossip sites'")
+			problems = append(problems, s.Name+" is not up, so failover skips it; see '"+
+				suggest.Command("gossip sites")+"'")
 		} else if s.LinkFault {
-			problems = append(problems, "a connection to "+s.Name+" will fail; see 'gossip sites'")
+			problems = append(problems, "a connection to "+s.Name+" will fail; see '"+
+				suggest.Command("gossip sites")+"'")
 		}
 	}
 	return problems

@@ -27,6 +27,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/sites"
 	"github.com/gossip/gossip/agent/internal/sites/record"
 	"github.com/gossip/gossip/agent/internal/system/life"
+	"github.com/gossip/gossip/agent/x/suggest"
 )
 
 // Store has the entries; see package entries.
@@ -155,7 +156,8 @@ func (g *Gateway) remove(site string) {
 	g.removed[site] = true
 	report := func(err error) {
 		if err != nil {
-			g.cfg.Log.Error("cannot delete a site that is no longer configured; run 'gossip sites rm'",
+			g.cfg.Log.Error("cannot delete a site that is no longer configured; run '"+
+				suggest.Command("gossip sites rm")+"'",
 				"site", site, "err", err)
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/sites"
 	"github.com/gossip/gossip/agent/internal/sites/record"
 	"github.com/gossip/gossip/agent/internal/view"
+	"github.com/gossip/gossip/agent/x/suggest"
 )
 
 // cluster identifies the cluster of a source; see api.SiteIdentity.
@@ -25,14 +26,15 @@ func (c cluster) continues(earlier cluster) bool {
 }
 
 // Why a source may not replace the copy.
-const (
+var (
 	otherCluster = "this agent is of another cluster than the one that the copy is from; " +
 		"correct the address, or rename one site"
 	rebuilt = "this agent does not know the members of the last copy; " +
 		"correct the address, or let the agent join its site" + acceptHint
 	loneAgent = "this agent knows no other member of its site; give it seeds, or let it join" + acceptHint
 
-	acceptHint = "; if the site was rebuilt, run 'gossip sites accept' on this gateway"
+	acceptHint = "; if the site was rebuilt, run '" +
+		suggest.Command("gossip sites accept") + "' on this gateway"
 )
 
 // refusal returns why a connected source may not replace the copy, or "". The source must be of the
@@ -99,7 +101,8 @@ func (g *Gateway) Accept(name string) (err error) {
 	case site == nil:
 		return fmt.Errorf("there is no site %.64q", name)
 	case l == nil:
-		return fmt.Errorf("this agent is not a gateway to %s; run the command on one that 'gossip sites' names", name)
+		return fmt.Errorf("this agent is not a gateway to %s; run the command on one that '%s' names",
+			name, suggest.Command("gossip sites"))
 	case site.Writer != "":
 		return fmt.Errorf("gateway %s still follows the cluster that the copy is from; "+
 			"first remove the addresses of that cluster from all gateways", site.Writer)
@@ -121,7 +124,7 @@ func (l *link) accept() error {
 	}
 	if len(refused) == 0 {
 		return errors.New("this gateway has refused no agent that it is connected to; " +
-			"'gossip sites' shows the problems of the link")
+			"'" + suggest.Command("gossip sites") + "' shows the problems of the link")
 	}
 
 	first := refused[0]

@@ -19,6 +19,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/sites/record"
 	"github.com/gossip/gossip/agent/internal/system/life"
 	"github.com/gossip/gossip/agent/x/errno"
+	"github.com/gossip/gossip/agent/x/suggest"
 )
 
 const (
@@ -274,7 +275,8 @@ func explain(err error) (problem string, pause time.Duration) {
 	case errors.Is(err, errTooLarge):
 		return err.Error(), sizePause
 	case errors.Is(err, client.ErrAuth):
-		return "the token is missing or was refused; check token_file, and 'gossip token ls' in that site", refusalPause
+		return "the token is missing or was refused; check token_file, and '" +
+			suggest.Command("gossip token ls") + "' in that site", refusalPause
 	case errors.Is(err, client.ErrUnsupported):
 		return "the agent runs Serf, which cannot export services", refusalPause
 	case invalid.Reason == x509.Expired && invalid.Cert != nil:

@@ -8,11 +8,13 @@ package ready
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"net/netip"
 	"slices"
 	"time"
 
 	"github.com/gossip/gossip/agent/internal/view"
+	"github.com/gossip/gossip/agent/x/suggest"
 )
 
 const (
@@ -28,11 +30,22 @@ const (
 )
 
 // Reasons that also appear in errors and in the log.
-const (
-	Refused   = "a seed refuses it, because the cluster name or the keys differ; run 'gossip doctor'"
+var (
+	Refused = "a seed refuses it, because the cluster name or the keys differ; run '" +
+		suggest.Command("gossip doctor") + "'"
 	Unfounded = "it was invited, and has reached no member with the entries of the cluster; " +
 		"if the cluster runs, correct the network or the seeds; " +
-		"if it is new or lost, run 'gossip cluster found' or 'gossip restore' on one host"
+		"if it is new or lost, run '" + suggest.Command("gossip cluster found") + "' or '" +
+		suggest.Command("gossip restore") + "' on one host"
+)
+
+// StoreRemedy is the advice in messages about two stores.
+var StoreRemedy = fmt.Sprintf("run '%s' on each host with the wrong store, to put its entries into a file "+
+	"and take the others, or '%s' on one host, to keep both",
+	suggest.Command("gossip cluster adopt"), suggest.Command("gossip cluster merge"))
+
+// Reasons that suggest no command.
+const (
 	Stalled = "it cannot compare entries and services with members that are alive"
 	Slow    = loading + ", which arrive slowly"
 	loading = "it is still fetching entries and services"
@@ -66,7 +79,8 @@ type Search struct {
 // NameTaken is the reason of an agent with a Predecessor.
 func (s Search) NameTaken() string {
 	return "the live member at " + s.Predecessor.String() + " has the name of this agent; " +
-		"this agent joins when that member has stopped, or after 'sudo gossip join' with another name in -node"
+		"this agent joins when that member has stopped, or after '" +
+		suggest.Command("gossip join") + "' with another name in -node"
 }
 
 // Complete reports whether the agent has searched long enough to answer from its list of members.
@@ -202,7 +216,8 @@ func (s Search) awaitMajority(now time.Time, members []*view.Member, c *view.Con
 	case now.Sub(s.LostAt) < RejoinLimit && s.Met.IsZero() && slices.ContainsFunc(members, failed):
 		// A survivor has restarted. The member that it lost last may have returned while it was down.
 		c.Await(view.WaitMajority, "no member has answered since its start; "+
-			"if they are gone for good, remove them with 'sudo gossip force-leave NAME'")
+			"if they are gone for good, remove them with '"+
+			suggest.Command("gossip force-leave NAME")+"'")
 	}
 }
 

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/gossip/gossip/agent/x/suggest"
 )
 
 // times are sorted. The zero time is never among them.
@@ -140,7 +142,8 @@ func (t *Tracker) minority(now time.Time) string {
 	}
 	l.minority = true
 
-	const remedy = "; if they are gone for good, remove them with 'sudo gossip force-leave NAME'"
+	remedy := "; if they are gone for good, remove them with '" +
+		suggest.Command("gossip force-leave NAME") + "'"
 	switch {
 	case l.accepting:
 		// No remedy: a removal would take these services away.

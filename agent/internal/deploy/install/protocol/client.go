@@ -12,6 +12,7 @@ import (
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/deploy/bundle"
+	"github.com/gossip/gossip/agent/x/suggest"
 )
 
 // Request asks the installer at socket to install a release, and waits for the result. If ctx or
@@ -26,7 +27,7 @@ func Request(ctx context.Context, socket string, order Order, value []byte) erro
 	}
 	conn, err := new(net.Dialer).DialContext(ctx, "unix", socket)
 	if err != nil {
-		return fmt.Errorf("%w; run 'sudo gossip service init' again", err)
+		return fmt.Errorf("%w; run '%s' again", err, suggest.Command("gossip service init"))
 	}
 
 	a, err := ask(ctx, conn, req)

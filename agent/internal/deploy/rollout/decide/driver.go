@@ -10,6 +10,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/deploy/install/protocol"
 	"github.com/gossip/gossip/agent/internal/deploy/rollout/kind"
 	"github.com/gossip/gossip/agent/internal/system/phrase"
+	"github.com/gossip/gossip/agent/x/suggest"
 )
 
 // Member is a member of a rollout as the deciding agent sees it now.
@@ -292,7 +293,8 @@ func (s *step) stopIfNeeded() {
 		// The smoke test of an undo has failed, with the same effect.
 	case s.Frozen:
 		if p.Halt == "" {
-			p.pause(codeFrozen, plain("the entries are frozen; 'gossip kv thaw' allows a resume"))
+			p.pause(codeFrozen, plain("the entries are frozen; '"+
+				suggest.Command("gossip kv thaw")+"' allows a resume"))
 		}
 	default:
 		s.holdForMembers()

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/x/suggest"
 )
 
 var start = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
@@ -139,7 +140,7 @@ func TestDriver(t *testing.T) {
 		"a member without a handler proves nothing": {running(1), "a=updated,idle", nil, time.Minute, "running 1, admit b"},
 		"broken members return first":               {back, all + " d=failed e=failed,broken", nil, 0, "rolling-back 3, return ed"},
 		"a warning with the stable value":           {back, all + " a=return-failed,broken b=return-failed,broken", nil, 0, "rolling-back 3, halt the rollback has stopped, because the stable value fails on a, b; the cause was: "},
-		"freeze":                                    {running(1), "a=updated", frozen, time.Hour, "running 1, halt the entries are frozen; 'gossip kv thaw' allows a resume"},
+		"freeze":                                    {running(1), "a=updated", frozen, time.Hour, "running 1, halt the entries are frozen; '" + suggest.Command("gossip kv thaw") + "' allows a resume"},
 		"rollback in a freeze":                      {running(3), all + " a=failed,error", frozen, 0, "rolling-back 3, return ab, cause a failed: 500"},
 		"takeover counts earlier admissions": {running(3, "b", "c"), "a=updated", func(r *Rollout, _ *Cluster) {
 			r.Order = Order{Seq: 1, Action: api.RolloutResume, Driver: "e"}

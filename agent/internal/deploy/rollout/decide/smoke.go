@@ -7,6 +7,7 @@ import (
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/deploy/rollout/kind"
+	"github.com/gossip/gossip/agent/x/suggest"
 )
 
 // This file judges the smoke test: the pages that a host requests from itself after its install,
@@ -119,7 +120,7 @@ func (r Rollout) JudgeSmoke(before Report, now SmokeResult) SmokeVerdict {
 
 // remedy returns the way on for an answer that the release may intend, such as a login, or "".
 func (r SmokeResult) remedy() string {
-	const change = "with 'gossip service init -smoke', or use -force"
+	change := "with '" + suggest.Command("gossip service init -smoke") + "', or use -force"
 	switch {
 	case r.Default:
 		return "; if the release intends that, choose another path " + change

@@ -11,6 +11,7 @@ import (
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/client"
 	"github.com/gossip/gossip/agent/internal/simulation/harness"
+	"github.com/gossip/gossip/agent/x/suggest"
 )
 
 // withDeploys runs a test with hosts to which v1 was deployed.
@@ -144,7 +145,7 @@ func TestDeployRefusesBeforeAnyChange(t *testing.T) {
 			time.Sleep(time.Second)
 		}
 		register(`{"name":"db","port":81,"check":{"ttl":"1h"}}`)
-		f.job(0, "v1", db).fails("no handler for deploy/db/release on web1; run 'sudo gossip service init db ")
+		f.job(0, "v1", db).fails("no handler for deploy/db/release on web1; run '" + suggest.Command("gossip service init db") + " ")
 		register(`{"id":"web-2","name":"web","port":82}`)
 		f.job(0, "v3").fails("web has no check on web1")
 		_, err := f.client(0).RolloutStart(t.Context(), api.RolloutStartRequest{
