@@ -199,6 +199,8 @@ type Actual struct {
 	// Skipped are the services that ReadPart has not read. Their Servers are from an earlier read of
 	// this process.
 	Skipped map[string]bool
+	// Idle are services that have had no request since they were last read; see Part.SkipIdle.
+	Idle map[string]bool
 	// Sticky are the services whose draining servers keep their clients, if Servers cannot show that.
 	Sticky []string
 	// Detail is private data of the adapter, which Read passes to Plan.

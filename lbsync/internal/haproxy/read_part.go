@@ -31,10 +31,11 @@ func (a *Adapter) ReadPart(ctx context.Context, part adapter.Part) (adapter.Actu
 	}
 
 	process := a.learned.instance
-	actual, err := a.read(ctx, a.selectPart(part, a.idleServices(totals)))
+	idle := a.idleServices(totals)
+	actual, err := a.read(ctx, a.selectPart(part, idle))
 	if err == nil && actual.Instance == process {
 		a.learned.totals = totals
-		actual.Skipped = nil // the last read of an idle backend is still current
+		actual.Idle = idle
 	}
 	return actual, err
 }

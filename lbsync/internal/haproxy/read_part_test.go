@@ -159,10 +159,10 @@ func TestProbeSkipsOnlyIdleBackends(t *testing.T) {
 	probe := func() (read bool, server adapter.ActualServer) {
 		t.Helper()
 		actual, err := r.a.ReadPart(t.Context(), adapter.Part{Unhealthy: true, Others: true, SkipIdle: true})
-		if err != nil || actual.Skipped["web"] {
-			t.Fatalf("skipped are %v, and the error is %v", actual.Skipped, err)
+		if err != nil || actual.Skipped["web"] != actual.Idle["web"] {
+			t.Fatalf("skipped are %v, idle are %v, and the error is %v", actual.Skipped, actual.Idle, err)
 		}
-		return actual.Detail.(reading).backends["web"] != skip, actual.Servers[0]
+		return !actual.Skipped["web"], actual.Servers[0]
 	}
 
 	if read, _ := probe(); !read {

@@ -56,7 +56,7 @@ func (l *largeTarget) read(calls ...string) adapter.Actual {
 
 	readsWeb := slices.Contains(calls, "web")
 	if readsWeb {
-		l.counted = int64(time.Since(l.started) / (100 * time.Millisecond))
+		l.counted = int64(max(0, time.Since(l.started)) / (100 * time.Millisecond))
 	}
 	a := adapter.ActualServer{Pool: "web", Service: "web", Name: "a", Health: adapter.Up,
 		Counters: adapter.Counters{ID: "a", Assigned: l.counted, Attempts: l.counted, Answered: l.counted}}
@@ -79,12 +79,22 @@ func (l *largeTarget) ReadPart(_ context.Context, part adapter.Part) (adapter.Ac
 	switch {
 	case !part.Unhealthy: // no probe: the guards would get old reports
 		return l.read(), nil
+	case part.Others && part.SkipIdle && l.isIdle():
+		actual := l.read("probe")
+		actual.Idle = map[string]bool{"web": true}
+		return actual, nil
 	case part.Others:
 		return l.read("probe", "all", "web"), nil
 	case slices.Contains(part.Services, "web"):
 		return l.read("probe", "web"), nil
 	}
 	return l.read("probe"), nil
+}
+
+func (l *largeTarget) isIdle() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return time.Now().Before(l.started)
 }
 
 // longestPause returns the longest time without a call since from.
@@ -189,6 +199,23 @@ func TestRatesOfServicesThatAreSeldomRead(t *testing.T) {
 			if len(rates) != 1 || rates[0].PerSecond < 9.9 || rates[0].PerSecond > 10.1 {
 				t.Fatalf("got %+v, want 10 requests a second", rates)
 			}
+		}
+	})
+}
+
+// The time without requests must not lower the rate, although the service was not read meanwhile.
+func TestRatesAfterAnIdleTime(t *testing.T) {
+	t.Parallel()
+	withLargeTarget(t, 5000, func(t *testing.T, loop *reconcile.Loop, _ *fakeSource, target *largeTarget) {
+		// Resyncs read at 30 and 60 s. The requests begin just after the probe at 50 s.
+		target.mu.Lock()
+		target.started = target.started.Add(50*time.Second + time.Millisecond)
+		target.mu.Unlock()
+		time.Sleep(65 * time.Second)
+
+		rates := loop.Answer(api.BalancerQuestion{Service: "web", Count: true, Rates: true}).Rates.All()
+		if len(rates) != 1 || rates[0].PerSecond < 9.8 || rates[0].PerSecond > 10.1 {
+			t.Fatalf("got %+v, want 10 requests a second", rates)
 		}
 	})
 }

@@ -203,9 +203,12 @@ func (w *worker) noteCounters(actual adapter.Actual, err error) {
 
 	servers := serversByService(actual.Servers)
 	for _, s := range w.services {
-		// A service that was not read must not seem to have had no requests.
-		if newProcess || !actual.Skipped[s.Name] {
+		// A service that was not read must not seem to have had no requests, unless that is known.
+		switch {
+		case newProcess || !actual.Skipped[s.Name]:
 			w.countService(s, servers[s.Name], newProcess)
+		case actual.Idle[s.Name] && w.recent[s.Name] != nil:
+			w.recent[s.Name].Add(time.Now(), nil)
 		}
 	}
 }
