@@ -86,7 +86,7 @@ func headerLeak(t config.Target, backend string, at netip.AddrPort) reconcile.Le
 // initCommand returns the command that sets a backend or upstream up, without -listen.
 func initCommand(t config.Target, backend string) string {
 	service := serviceOf(t, backend)
-	command := suggest.Command("gossip-lbsync init", string(t.Kind), "-service", service)
+	command := suggest.Command("gossip-lbsync init", t.Kind, "-service", service)
 	if backend != service {
 		command += " -name " + backend
 	}

@@ -63,7 +63,7 @@ func (r *Request) Check() error {
 		return errors.New("init requires -service")
 	case r.Service == "" || (r.Listen == "" && !r.Remove):
 		return fmt.Errorf("init requires -service and -listen, for example: %s",
-			suggest.Command("gossip-lbsync init", string(r.Kind), "-service web -listen :80"))
+			suggest.Command("gossip-lbsync init", r.Kind, "-service web -listen :80"))
 	case r.Restart && r.Kind != config.KindHAProxy:
 		return errors.New("-restart has no effect on nginx")
 	case r.TakeOver && r.Kind != config.KindNginx:

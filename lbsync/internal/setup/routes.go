@@ -119,7 +119,7 @@ func (f front) with(r Request, cert keyPair) (front, error) {
 		case f.routes[i].backend != r.Name:
 			other := f.routes[i].backend
 			return f, fmt.Errorf("%s gets the requests for %s; first run: %s", other, host,
-				suggest.Command("gossip-lbsync init", string(r.Kind), "-service", other, "-host", host, "-remove"))
+				suggest.Command("gossip-lbsync init", r.Kind, "-service", other, "-host", host, "-remove"))
 		case next.secure(): // without -cert, the name keeps its certificate
 			f.routes[i] = next
 		}
