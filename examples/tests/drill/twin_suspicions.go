@@ -67,7 +67,7 @@ func (t *twin) listing(r *route, m *machine) listing {
 			switch {
 			case !strings.Contains(line, fmt.Sprint(" ", m.addr, ":", r.port, " ")):
 				// another server
-			case strings.Contains(line, " weight 0 "), strings.Contains(line, " down;"):
+			case strings.Contains(line, " weight 0 "), strings.Contains(line, " backup;"), strings.Contains(line, " down;"):
 				return bypassed
 			default:
 				return inUse

@@ -20,7 +20,9 @@ func (t Target) CanBypass(service string) bool {
 
 	switch {
 	case t.HAProxy != nil:
-		unsuitable := func(b Backend) bool { return b.Service == service && (b.Servers == ServersFileOnly || b.hashes()) }
+		unsuitable := func(b Backend) bool {
+			return b.Service == service && (b.Servers == ServersFileOnly || b.hashes() || b.hasAgentCheck())
+		}
 		return t.HAProxy.Runtime.Socket != "" && !slices.ContainsFunc(t.HAProxy.Backends, unsuitable)
 	case t.Nginx != nil:
 		// In the section "stream", each reload leaves old workers behind for as long as their sessions last.
@@ -40,6 +42,12 @@ func (b Backend) hashes() bool {
 		}
 	}
 	return !slices.Contains([]string{"roundrobin", "static-rr", "leastconn", "first", "random"}, firstWord(algorithm))
+}
+
+// hasAgentCheck reports whether programs on the servers set their weights, which the end of a bypass
+// would overwrite. The adapter for HAProxy looks for the option in the main file.
+func (b Backend) hasAgentCheck() bool {
+	return slices.Contains(strings.Fields(b.Options+" "+strings.Join(b.Lines, " ")), "agent-check")
 }
 
 // bindsClients reports whether the upstream sends a client to the same server each time.

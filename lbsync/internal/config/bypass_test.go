@@ -32,6 +32,7 @@ func TestCanBypass(t *testing.T) {
 		"a cookie":            {haproxy(func(_ *config.Target, b *config.Backend) { b.Lines = []string{"cookie S insert"} }), true},
 		"a hash":              {haproxy(func(_ *config.Target, b *config.Backend) { b.Balance = "hdr(host)" }), false},
 		"a hash in the lines": {haproxy(func(_ *config.Target, b *config.Backend) { b.Lines = []string{" balance\turi"} }), false},
+		"agent-check":         {haproxy(func(_ *config.Target, b *config.Backend) { b.Options = "check agent-check" }), false},
 		"file_only":           {haproxy(func(_ *config.Target, b *config.Backend) { b.Servers = config.ServersFileOnly }), false},
 		"no Runtime API":      {haproxy(func(t *config.Target, _ *config.Backend) { t.HAProxy.Runtime.Socket = "" }), false},
 		"a template":          {haproxy(func(t *config.Target, _ *config.Backend) { t.Files = []config.File{{Template: "t"}} }), false},

@@ -33,11 +33,13 @@ func Render(upstreams []config.Upstream, pools adapter.Pools) []byte {
 				b.WriteString(" " + up.Options)
 			}
 			switch {
-			case s.Draining(), set.Bypasses(s.Name): // nginx has no other way to stop new connections
+			case s.Draining(): // nginx has no other way to stop new connections
 				b.WriteString(" down")
 			case s.Level > 1: // nginx has only one level of backups
 				b.WriteString(" down")
-			case s.Backup && !onlyBackups:
+			case s.Backup && !onlyBackups && set.Bypasses(s.Name):
+				b.WriteString(" down")
+			case s.Backup && !onlyBackups, set.Bypasses(s.Name): // a bypassed server remains a last resort
 				b.WriteString(" " + backup(up.Method))
 			}
 			fmt.Fprintf(&b, "; # %s\n", s.Name)

@@ -8,8 +8,10 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/gossip/gossip/agent/client"
+	"github.com/gossip/gossip/lbsync/internal/haproxy/cli"
 	"github.com/gossip/gossip/lbsync/internal/lbtest"
 )
 
@@ -82,14 +84,55 @@ service "web" {
 	await("the first file", "weight=100; # a")
 
 	src.set(func(v *client.View) { v.Suspects = []string{"a"} })
-	await("the bypass", "weight=100 down; # a")
+	await("the bypass", "weight=100 backup; # a")
 	if server := loop.Status().Services[0].Servers[0]; !server.Bypassed {
 		t.Errorf("the status has %+v", server)
 	}
-	if text := read("hashed"); strings.Contains(text, "down") || !strings.Contains(text, "# a") {
+	if text := read("hashed"); !strings.Contains(text, "weight=100; # a") {
 		t.Errorf("the upstream with a hash is\n%s", text)
 	}
 
 	_ = silent.Close()
 	await("the end of the bypass", "weight=100; # a")
+}
+
+// Without gossip-lbsync, a server with the weight 0 would stay unused even if all others fail.
+func TestStopEndsTheBypass(t *testing.T) {
+	t.Parallel()
+	lb := lbtest.HAProxy(t)
+	weight := func() int {
+		replies, err := cli.New(lb.Admin, 10*time.Second).Query(t.Context(), cli.ShowState("web"))
+		if err != nil {
+			return -1
+		}
+		servers, _ := cli.ParseServersState(replies[0])
+		for _, s := range servers {
+			if s.Name == "a" {
+				return s.Weight
+			}
+		}
+		return -1
+	}
+	await := func(t *testing.T, want int) {
+		t.Helper()
+		lbtest.Eventually(t, func() error {
+			if got := weight(); got != want {
+				return fmt.Errorf("the weight is %d, want %d", got, want)
+			}
+			return nil
+		})
+	}
+	silent := silentPort(t)
+
+	t.Run("until the stop", func(t *testing.T) {
+		src := newSource()
+		runLoop(t, src, lb.Dir, head+runtimeTarget)
+		src.members(member("a", silent.Addr().String(), "alive"), member("b", lbtest.Web(t, "b").Listener.Addr().String(), "alive"))
+		await(t, 100)
+		src.set(func(v *client.View) { v.Suspects = []string{"a"} })
+		await(t, 0)
+	})
+	if got := weight(); got != 100 {
+		t.Errorf("after the stop, the weight is %d", got)
+	}
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
@@ -31,6 +32,30 @@ type serverHealth struct {
 	// level is a fault if that applies to all working servers of a backend, and otherwise a
 	// warning.
 	slow map[string]api.Level
+}
+
+// healthCache keeps the summary of the last read. Most probes of a large load balancer read no server,
+// and return the same list. Safe for concurrent use.
+type healthCache struct {
+	mu      sync.Mutex
+	servers []adapter.ActualServer
+	health  serverHealth
+}
+
+// of is healthOf. Do not modify the result.
+func (c *healthCache) of(servers []adapter.ActualServer) serverHealth {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !sameRead(c.servers, servers) {
+		c.servers = servers
+		c.health = healthOf(servers)
+	}
+	return c.health
+}
+
+// sameRead reports whether two lists with servers are the same one. Adapters never modify a list.
+func sameRead(a, b []adapter.ActualServer) bool {
+	return len(a) > 0 && len(a) == len(b) && &a[0] == &b[0]
 }
 
 // healthOf summarizes the servers of a load balancer, which are sorted by pool.
@@ -182,7 +207,7 @@ func noServers(service string) string {
 // that is in sync enters the state Outage while a backend has no working server, or a service has
 // no servers at all. Any other state stays.
 func (w *worker) updateOutage(actual adapter.Actual) {
-	health := healthOf(actual.Servers)
+	health := w.health.of(actual.Servers)
 	if w.emptyServices != "" {
 		health.outage = strings.Trim(w.emptyServices+"; "+health.outage, "; ")
 	}

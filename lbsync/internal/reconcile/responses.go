@@ -6,6 +6,7 @@ import (
 	"iter"
 	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
@@ -201,12 +202,12 @@ func (w *worker) noteCounters(actual adapter.Actual, err error) {
 		w.sample = sample{instance: actual.Instance, services: map[string]serviceSample{}}
 	}
 
-	servers := serversByService(actual.Servers)
+	servers := sync.OnceValue(func() map[string][]adapter.ActualServer { return serversByService(actual.Servers) })
 	for _, s := range w.services {
 		// A service that was not read must not seem to have had no requests, unless that is known.
 		switch {
 		case newProcess || !actual.Skipped[s.Name]:
-			w.countService(s, servers[s.Name], newProcess)
+			w.countService(s, servers()[s.Name], newProcess)
 		case actual.Idle[s.Name] && w.recent[s.Name] != nil:
 			w.recent[s.Name].Add(time.Now(), nil)
 		}

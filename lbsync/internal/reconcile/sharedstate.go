@@ -181,11 +181,13 @@ func (b *sharedState) report(id string, found observed) {
 func (b *sharedState) updateHealth(id string, actual adapter.Actual) {
 	b.mu.Lock()
 	found := b.targets[id]
-	same := slices.EqualFunc(found.actual.Servers, actual.Servers, func(a, b adapter.ActualServer) bool {
-		return a.Name == b.Name && a.Pool == b.Pool && a.Health == b.Health
-	})
 	b.mu.Unlock()
-	if !same {
+
+	before := found.actual.Servers
+	sameHealth := func(a, b adapter.ActualServer) bool {
+		return a.Name == b.Name && a.Pool == b.Pool && a.Health == b.Health
+	}
+	if !sameRead(before, actual.Servers) && !slices.EqualFunc(before, actual.Servers, sameHealth) {
 		b.report(id, observed{runtime: found.runtime, actual: actual})
 	}
 }

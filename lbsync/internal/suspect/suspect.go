@@ -17,9 +17,11 @@ const (
 	// peers. The agent cannot supply that duration: it measures only probes that are answered in time.
 	minWait    = 50 * time.Millisecond
 	roundTrips = 2
-	// slowMemory is how long a late answer of a server lengthens its own wait. A distant or stalling
-	// host is suspected again and again, and each bypass costs nginx two reloads.
+	// For slowMemory after a test in which a server was slow or silent, it gets stallWait instead. A
+	// distant or stalling host is suspected again and again. Each bypass costs nginx two reloads, and
+	// these close the idle connections of all clients.
 	slowMemory = time.Minute
+	stallWait  = 2 * time.Second
 	// retryInterval is the shortest time between two attempts to connect to a silent server.
 	retryInterval = time.Second
 	// maxTests limits the sockets after a large failure. Further servers wait for their removal.
@@ -34,17 +36,12 @@ type Tests struct {
 
 	mu    sync.Mutex
 	tests map[netip.AddrPort]*test
-	last  map[netip.AddrPort]answer // of tested servers, for slowMemory
+	slow  map[netip.AddrPort]time.Time // when each server was last slow or silent
 }
 
 type test struct {
 	cancel context.CancelFunc
 	silent bool // guarded by Tests.mu
-}
-
-type answer struct {
-	at   time.Time
-	took time.Duration
 }
 
 // New returns tests that connect with answers. That function returns false if no host has accepted
@@ -54,7 +51,7 @@ func New(answers func(context.Context, netip.AddrPort) bool, changed func()) *Te
 		answers: answers,
 		changed: changed,
 		tests:   map[netip.AddrPort]*test{},
-		last:    map[netip.AddrPort]answer{},
+		slow:    map[netip.AddrPort]time.Time{},
 	}
 }
 
@@ -63,6 +60,7 @@ func (t *Tests) Follow(statuses []decide.Status) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 
+	maps.DeleteFunc(t.slow, func(_ netip.AddrPort, at time.Time) bool { return time.Since(at) > slowMemory })
 	wanted := map[netip.AddrPort]bool{}
 	for i := range statuses {
 		for _, order := range statuses[i].Tests {
@@ -79,7 +77,6 @@ func (t *Tests) Follow(statuses []decide.Status) {
 			delete(t.tests, addr)
 		}
 	}
-	maps.DeleteFunc(t.last, func(_ netip.AddrPort, a answer) bool { return time.Since(a.at) > slowMemory })
 }
 
 // Stop ends all tests, and waits for them.
@@ -104,17 +101,21 @@ func (t *Tests) start(order decide.PortTest) {
 	ctx, cancel := context.WithCancel(context.Background())
 	own := &test{cancel: cancel}
 	t.tests[order.Addr] = own
-	var earlier time.Duration
-	if last := t.last[order.Addr]; time.Since(last.at) <= slowMemory {
-		earlier = last.took
+	wait := minWait
+	if _, wasSlow := t.slow[order.Addr]; wasSlow {
+		wait = stallWait
 	}
 
 	t.running.Go(func() {
+		began := time.Now()
 		t.awaitAnswer(ctx, order.Addr)
+		if time.Since(began) > minWait {
+			t.noteSlow(order.Addr)
+		}
 		cancel()
 	})
 	t.running.Go(func() {
-		if t.outwaitPeers(ctx, order.Peers, earlier) {
+		if t.outwaitPeers(ctx, order.Peers, wait) {
 			t.setSilent(own, true)
 			<-ctx.Done()
 			t.setSilent(own, false)
@@ -126,13 +127,7 @@ func (t *Tests) start(order decide.PortTest) {
 func (t *Tests) awaitAnswer(ctx context.Context, addr netip.AddrPort) {
 	for {
 		began := time.Now()
-		if t.answers(ctx, addr) && ctx.Err() == nil {
-			t.mu.Lock()
-			t.last[addr] = answer{at: time.Now(), took: time.Since(began)}
-			t.mu.Unlock()
-			return
-		}
-		if !sleepUntil(ctx, began.Add(retryInterval)) {
+		if t.answers(ctx, addr) || !sleepUntil(ctx, began.Add(retryInterval)) {
 			return
 		}
 	}
@@ -140,8 +135,8 @@ func (t *Tests) awaitAnswer(ctx context.Context, addr netip.AddrPort) {
 
 // outwaitPeers connects to the peers of a server. It returns true when the server should have
 // answered, too, and false if ctx ends before. If no peer answers, the network or an overload of
-// all servers is the likely cause, and it waits for ctx. earlier is the server's own last round trip.
-func (t *Tests) outwaitPeers(ctx context.Context, peers []netip.AddrPort, earlier time.Duration) bool {
+// all servers is the likely cause, and it waits for ctx.
+func (t *Tests) outwaitPeers(ctx context.Context, peers []netip.AddrPort, wait time.Duration) bool {
 	began := time.Now()
 	answered := make(chan struct{}, len(peers))
 	for _, peer := range peers {
@@ -154,11 +149,16 @@ func (t *Tests) outwaitPeers(ctx context.Context, peers []netip.AddrPort, earlie
 
 	select {
 	case <-answered:
-		roundTrip := max(time.Since(began), earlier)
-		return sleepUntil(ctx, began.Add(minWait+roundTrips*roundTrip))
+		return sleepUntil(ctx, began.Add(wait+roundTrips*time.Since(began)))
 	case <-ctx.Done():
 		return false
 	}
+}
+
+func (t *Tests) noteSlow(addr netip.AddrPort) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.slow[addr] = time.Now()
 }
 
 func (t *Tests) setSilent(own *test, silent bool) {

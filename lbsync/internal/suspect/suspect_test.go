@@ -139,6 +139,25 @@ func TestLateAnswerLengthensTheWaitForAMinute(t *testing.T) {
 	})
 }
 
+// The refutation of a stalling host usually ends the test before its port answers.
+func TestRepeatedStallsCauseOneBypass(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		tests := suspect.New(newNetwork(never, ms, ms).answers, func() {})
+		defer tests.Stop()
+		for n := range 10 {
+			if from, _ := watch(tests, 1200*ms); (from > 0) != (n == 0) {
+				t.Errorf("in stall %d, it is silent from %v", n+1, from)
+			}
+			tests.Follow(nil)
+			time.Sleep(30 * time.Second)
+		}
+		if from, _ := watch(tests, 3*time.Second); from != 2002*ms {
+			t.Errorf("after its loss of power, it is silent from %v", from)
+		}
+	})
+}
+
 func TestNothingRunsAfterTheSuspicion(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -278,7 +278,7 @@ func (e *edge) countServers() (listed, used int, err error) {
 	for _, file := range files {
 		text, _ := os.ReadFile(file) //nolint:gosec // of this benchmark
 		listed += strings.Count(string(text), " weight=")
-		used += strings.Count(string(text), " weight=") - strings.Count(string(text), " down;")
+		used += strings.Count(string(text), " weight=") - strings.Count(string(text), " backup;")
 	}
 	return listed, used, err
 }
