@@ -24,6 +24,8 @@ type PortTest struct {
 	// Peers are other servers of its service. Their answers show how long a connection takes now, and
 	// that this host is not the cause.
 	Peers []netip.AddrPort
+	// Reloads means that a bypass costs a reload, and so needs more evidence.
+	Reloads bool
 }
 
 // suspects reports whether the cluster suspects a member.
@@ -77,7 +79,8 @@ func (s *service) followSuspects(view View, want desired.Result) (tests []PortTe
 			s.bypassed = append(s.bypassed, group.silent...)
 		}
 		for _, name := range group.suspected {
-			tests = append(tests, PortTest{Addr: addressOf(s.instances[name].Server), Peers: group.peers})
+			addr := addressOf(s.instances[name].Server)
+			tests = append(tests, PortTest{Addr: addr, Peers: group.peers, Reloads: s.cfg.BypassReloads})
 		}
 	}
 

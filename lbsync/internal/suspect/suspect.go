@@ -17,11 +17,14 @@ const (
 	// peers. The agent cannot supply that duration: it measures only probes that are answered in time.
 	minWait    = 50 * time.Millisecond
 	roundTrips = 2
-	// For slowMemory after a test in which a server was slow or silent, it gets stallWait instead. A
-	// distant or stalling host is suspected again and again. Each bypass costs nginx two reloads, and
-	// these close the idle connections of all clients.
-	slowMemory = time.Minute
-	stallWait  = 2 * time.Second
+	// A reload closes the idle connections of all clients, and fails some of their requests. So before
+	// a bypass that needs one, the server must still be silent after reloadPatience. With the probe
+	// that has failed, that outlasts a stall of 1.2 s.
+	reloadPatience = 600 * time.Millisecond
+	// A distant or stalling host is suspected again and again. So stallPatience applies for slowMemory
+	// after each test that a server has not answered at once.
+	stallPatience = 2 * time.Second
+	slowMemory    = time.Minute
 	// retryInterval is the shortest time between two attempts to connect to a silent server.
 	retryInterval = time.Second
 	// maxTests limits the sockets after a large failure. Further servers wait for their removal.
@@ -101,9 +104,11 @@ func (t *Tests) start(order decide.PortTest) {
 	ctx, cancel := context.WithCancel(context.Background())
 	own := &test{cancel: cancel}
 	t.tests[order.Addr] = own
-	wait := minWait
+	var patience time.Duration
 	if _, wasSlow := t.slow[order.Addr]; wasSlow {
-		wait = stallWait
+		patience = stallPatience
+	} else if order.Reloads {
+		patience = reloadPatience
 	}
 
 	t.running.Go(func() {
@@ -115,7 +120,17 @@ func (t *Tests) start(order decide.PortTest) {
 		cancel()
 	})
 	t.running.Go(func() {
-		if t.outwaitPeers(ctx, order.Peers, wait) {
+		if !sleepUntil(ctx, time.Now().Add(patience)) {
+			return
+		}
+		if patience > 0 { // the first attempt may not repeat its packet for a second
+			t.running.Go(func() {
+				if t.answers(ctx, order.Addr) {
+					cancel()
+				}
+			})
+		}
+		if t.outwaitPeers(ctx, order.Peers) {
 			t.setSilent(own, true)
 			<-ctx.Done()
 			t.setSilent(own, false)
@@ -136,7 +151,7 @@ func (t *Tests) awaitAnswer(ctx context.Context, addr netip.AddrPort) {
 // outwaitPeers connects to the peers of a server. It returns true when the server should have
 // answered, too, and false if ctx ends before. If no peer answers, the network or an overload of
 // all servers is the likely cause, and it waits for ctx.
-func (t *Tests) outwaitPeers(ctx context.Context, peers []netip.AddrPort, wait time.Duration) bool {
+func (t *Tests) outwaitPeers(ctx context.Context, peers []netip.AddrPort) bool {
 	began := time.Now()
 	answered := make(chan struct{}, len(peers))
 	for _, peer := range peers {
@@ -149,7 +164,7 @@ func (t *Tests) outwaitPeers(ctx context.Context, peers []netip.AddrPort, wait t
 
 	select {
 	case <-answered:
-		return sleepUntil(ctx, began.Add(wait+roundTrips*time.Since(began)))
+		return sleepUntil(ctx, began.Add(minWait+roundTrips*time.Since(began)))
 	case <-ctx.Done():
 		return false
 	}

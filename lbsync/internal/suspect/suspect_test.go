@@ -152,10 +152,32 @@ func TestRepeatedStallsCauseOneBypass(t *testing.T) {
 			tests.Follow(nil)
 			time.Sleep(30 * time.Second)
 		}
-		if from, _ := watch(tests, 3*time.Second); from != 2002*ms {
+		if from, _ := watch(tests, 3*time.Second); from != 2052*ms {
 			t.Errorf("after its loss of power, it is silent from %v", from)
 		}
 	})
+}
+
+// A suspicion begins 630 ms after the start of a stall at the earliest, so at most 570 ms of 1.2 s remain.
+func TestShortStallCausesNoReload(t *testing.T) {
+	t.Parallel()
+	for remaining, wantSilent := range map[time.Duration]bool{570 * ms: false, never: true} {
+		synctest.Test(t, func(t *testing.T) {
+			net := newNetwork(never, ms, ms)
+			defer time.AfterFunc(remaining, func() { net.set(server, ms) }).Stop()
+			tests := suspect.New(net.answers, func() {})
+			defer tests.Stop()
+
+			tests.Follow([]decide.Status{{Tests: []decide.PortTest{{Addr: server, Peers: peers, Reloads: true}}}})
+			var want time.Duration
+			if wantSilent {
+				want = 652 * ms
+			}
+			if from, _ := watch(tests, 3*time.Second); from != want {
+				t.Errorf("with a stall of %v, it is silent from %v, want %v", remaining, from, want)
+			}
+		})
+	}
 }
 
 func TestNothingRunsAfterTheSuspicion(t *testing.T) {
