@@ -16,6 +16,8 @@ type RequestsResponse struct {
 	Uncounted string `json:"uncounted,omitempty"`
 	// Problems describes the warnings and faults of its load balancers.
 	Problems []string `json:"problems,omitempty"`
+	// Routes are the routes from tags that lead to it, sorted.
+	Routes []string `json:"routes,omitempty" codec:",omitempty"`
 }
 
 // InstanceRequests are the recent requests of one instance.
@@ -57,6 +59,9 @@ const (
 
 // CodeNoServer is BalancerProblem.Code and Finding.Code if no server of a service works in a load balancer.
 const CodeNoServer = "balancer-no-server"
+
+// CodeRoutePrefix begins BalancerProblem.Code and Finding.Code for the problems of routes from tags.
+const CodeRoutePrefix = "balancer-route-"
 
 // The values of BalancerProblem.Code and Finding.Code for failed requests.
 const (

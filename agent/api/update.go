@@ -169,9 +169,17 @@ type BalancerAnswer struct {
 	Rates *List[InstanceRequests]
 	// Hosts, in the answer to a question with Report, are the host names that it passes to services.
 	Hosts *List[string] `codec:",omitempty"`
+	// Routes, in the same answer, are the routes from tags that it passes to their owners.
+	Routes *List[BalancerRoute] `codec:",omitempty"`
 	// Remains, without Done, is how long a drained instance still keeps its keys and its requests. A
 	// drain that may not wait so long fails at once. 0 means unknown, and over a year means for ever.
 	Remains time.Duration `codec:",omitempty"`
+}
+
+// BalancerRoute is a route that a load balancer passes to a service.
+type BalancerRoute struct {
+	Route   string `json:"route"` // HOST or HOST/PATH
+	Service string `json:"service"`
 }
 
 // BalancerProblem is something that is wrong with a load balancer now. The agent shows it to the

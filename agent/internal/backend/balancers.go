@@ -36,13 +36,18 @@ func (s Session) Balancers(service string) ([]balancer.State, error) {
 		return slices.ContainsFunc(names, func(name string) bool { return strings.EqualFold(name, service) })
 	}
 	list := s.b.cfg.Balancers.States(s.b.hasFailoverRule, s.sees(access.Values, ""))
-	unrelated := func(b balancer.State) bool { return !includesService(b.Services) }
+	unrelated := func(b balancer.State) bool {
+		// A service whose only route is refused is named by a problem alone.
+		names := func(p api.BalancerProblem) bool { return includesService(p.Services) }
+		return !includesService(b.Services) && !slices.ContainsFunc(b.Problems, names)
+	}
 	list = slices.DeleteFunc(list, unrelated)
 
 	hiddenFromCaller := func(name string) bool { return !s.seesService(name) }
 	for i := range list {
 		b := &list[i]
 		b.Services = slices.DeleteFunc(b.Services, hiddenFromCaller)
+		b.Routes = slices.DeleteFunc(b.Routes, func(r api.BalancerRoute) bool { return r.Service != service })
 
 		// Drop the problems that name only other services. A problem without names affects all.
 		b.Problems = slices.DeleteFunc(b.Problems, func(p api.BalancerProblem) bool {

@@ -103,7 +103,11 @@ func (b *Backend) doctor(ctx context.Context, req api.DoctorRequest, withValues 
 		}
 		return local
 	}
-	return b.cfg.Cluster.Tester().Report(ctx, tested, localFacts), nil
+	resp := b.cfg.Cluster.Tester().Report(ctx, tested, localFacts)
+	if req.Node == b.cfg.Self {
+		resp.Routes = b.cfg.Balancers.Routes()
+	}
+	return resp, nil
 }
 
 // listTroubledMembers adds to local the members with another IP version than this agent. If the doctor

@@ -45,6 +45,12 @@ func (r statusReport) text(now time.Time, all bool) string {
 
 	listSection(s, "Services", partServices, r.Services, statusServices,
 		suggest.Command("gossip service ls -all"), s.serviceRow)
+	if len(r.Routes) > 0 {
+		listSection(s, "Routes", partAgent, r.Routes, statusRows,
+			suggest.Command("gossip status -all"), func(v api.BalancerRoute) []string {
+				return []string{s.name(v.Route), s.name(v.Service)}
+			})
+	}
 	listSection(s, "Deployed", partDeployed, r.Deployed, statusRows,
 		suggest.Command("gossip status -all"), func(d deployedValue) []string {
 			return []string{s.serviceOrKey(d.Key), s.name(valueText(d)), deployedText(d, now)}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/client"
@@ -39,6 +40,10 @@ func (r requestsReport) text(st output.Style) string {
 	text := r.serviceReport.text(st)
 	if r.Requests == nil {
 		return text
+	}
+
+	if len(r.Requests.Routes) > 0 {
+		text += "\nRoutes: " + output.Clean(strings.Join(r.Requests.Routes, ", ")) + "\n"
 	}
 
 	counted := map[[2]string][]string{} // the cells of each instance, by its member and ID

@@ -20,8 +20,9 @@ const (
 )
 
 // subject identifies a problem while its text and cause change. A target has one problem of its own at
-// each level, and those of the requests of each service and host.
+// each level, and those of the requests of each service and host. Routes have one for each code and service.
 type subject struct {
+	code          string
 	target        string
 	level         api.Level
 	service, node string
@@ -29,7 +30,10 @@ type subject struct {
 
 func subjectOf(p api.BalancerProblem) subject {
 	if ofRequests(p) {
-		return subject{p.Target, p.Level, strings.Join(p.Services, " "), p.Node}
+		return subject{target: p.Target, level: p.Level, service: strings.Join(p.Services, " "), node: p.Node}
+	}
+	if strings.HasPrefix(p.Code, api.CodeRoutePrefix) {
+		return subject{code: p.Code, target: p.Target, level: p.Level, service: strings.Join(p.Services, " ")}
 	}
 	return subject{target: p.Target, level: p.Level}
 }

@@ -46,7 +46,7 @@ func (b *Balancers) Requests(ctx context.Context, service string) api.RequestsRe
 	for _, c := range answers {
 		rates = append(rates, c.Rates...)
 	}
-	return api.RequestsResponse{Balanced: true, Instances: addRates(rates), Uncounted: problem}
+	return api.RequestsResponse{Balanced: true, Instances: addRates(rates), Uncounted: problem, Routes: b.RoutesOf(service)}
 }
 
 // addRates returns one sum for each instance, sorted by node and ID.

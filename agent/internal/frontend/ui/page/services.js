@@ -120,7 +120,7 @@ export function service(name) {
 /**
  * A gossip-lbsync with its load balancers.
  * @typedef {{level: 'ok' | 'warn' | 'fault', code?: string, text: string, remedy?: string}} BalancerProblem
- * @typedef {{node: string, name: string, reports: boolean, problems: BalancerProblem[]}} Balancer
+ * @typedef {{node: string, name: string, reports: boolean, problems: BalancerProblem[], routes?: {route: string}[]}} Balancer
  */
 
 /** @type {(p: BalancerProblem) => HTMLElement} */
@@ -133,6 +133,7 @@ const balancerLevel = b => ['fault', 'warn'].find(level => b.problems.some(p => 
 /** @type {(b: Balancer) => HTMLElement} */
 const balancer = b => el('li.finding', null, statusLabel(balancerLevel(b)), el('div', null,
   el('a', {href: link('members', b.node)}, b.node), el('span.mono', {title: 'state_dir of gossip-lbsync'}, ` ${b.name}`),
+  (b.routes ?? []).map(r => el('span.detail.mono', null, `route ${r.route}`)),
   b.problems.map(p => [el('pre', null, p.text), p.remedy && el('span.detail', null, '→ ' + p.remedy)]),
   !b.reports && el('span.detail', null, 'Its program reports no faults.')));
 
