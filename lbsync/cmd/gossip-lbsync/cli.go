@@ -34,6 +34,8 @@ const packageConfig = "/etc/gossip/lbsync.hcl"
 
 // options are the flags and arguments of all commands.
 type options struct {
+	savedTable bool // set by init: a preview finds no new services or routes
+
 	config       []string
 	logLevel     string
 	logFormat    string
@@ -112,7 +114,7 @@ func dispatch(ctx context.Context, cmd verb, opt options, stdout, stderr io.Writ
 	if opt.config, err = configPaths(cmd.name, opt.config, packageConfig); err != nil {
 		return exitError, err
 	}
-	cfg, err := config.Load(opt.config...)
+	cfg, err := loadConfig(opt.config)
 	if err != nil {
 		return exitError, err
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/gossip/gossip/lbsync/internal/config"
 	"github.com/gossip/gossip/lbsync/internal/reconcile"
+	"github.com/gossip/gossip/lbsync/internal/record"
 	"github.com/gossip/gossip/lbsync/internal/setup"
 )
 
@@ -16,6 +17,11 @@ func initFlags(fs *flag.FlagSet, r *setup.Request) {
 	fs.StringVar(&r.Listen, "listen", "", "")
 	fs.Func("host", "", func(name string) error {
 		r.Hosts = append(r.Hosts, name)
+		return nil
+	})
+	fs.BoolVar(&r.Routes, "routes", false, "")
+	fs.Func("domain", "", func(name string) error {
+		r.Domains = append(r.Domains, name)
 		return nil
 	})
 	fs.StringVar(&r.Cert, "cert", "", "")
@@ -64,6 +70,12 @@ func initHost(in invocation) setup.Host {
 		Err:       in.stderr,
 		Systemctl: setup.Systemctl,
 		Preview: func(ctx context.Context, cfg *config.Config) (reconcile.Report, error) {
+			// init writes the file of this preview, so it may have only backends that are saved.
+			in.opt.savedTable = true
+			cfg, err := record.Expand(cfg)
+			if err != nil {
+				return reconcile.Report{}, err
+			}
 			return preview(ctx, invocation{cfg, in.opt, io.Discard, in.stderr})
 		},
 	}

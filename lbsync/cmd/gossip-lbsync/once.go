@@ -144,6 +144,15 @@ func runPass(ctx context.Context, in invocation, store *record.Store, mode recon
 		o.Permits = permits
 	}
 
+	if in.cfg.Rules().Any() && !in.opt.savedTable {
+		if o, err = findOnce(ctx, in, o, mode); err != nil {
+			return nil, reconcile.Report{}, err
+		}
+		if targets, err = newTargets(o.Config, store); err != nil {
+			return nil, reconcile.Report{}, err
+		}
+	}
+
 	loop, err := newLoop(o, targets)
 	if err != nil {
 		return nil, reconcile.Report{}, err

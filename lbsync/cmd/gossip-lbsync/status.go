@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -124,6 +125,7 @@ func statusText(s reconcile.Status, running bool, configPaths []string, now time
 	for _, svc := range s.Services {
 		writeServiceStatus(&b, svc, configPaths, now)
 	}
+	writeRoutes(&b, s)
 	for _, t := range s.Targets {
 		writeTargetStatus(&b, t, now)
 	}
@@ -186,6 +188,32 @@ func writeServiceStatus(b *strings.Builder, svc reconcile.ServiceStatus, configP
 	}
 	for _, r := range svc.Refused {
 		fmt.Fprintf(b, "  ? %-18q ignored: %s\n", r.Member, r.Reason)
+	}
+}
+
+// writeRoutes prints each route with its service and backend, and then their problems.
+func writeRoutes(b *strings.Builder, s reconcile.Status) {
+	for _, r := range s.Routes {
+		role := "claimed by"
+		if r.Owner {
+			role = "owned by"
+		}
+		fmt.Fprintf(b, "route %s  %s %s", r.Route, role, cmp.Or(r.Service, "no service"))
+		if r.Backend != "" {
+			fmt.Fprintf(b, ", backend %s", r.Backend)
+		}
+		b.WriteByte('\n')
+	}
+
+	for _, p := range s.Problems {
+		if !reconcile.IsRouteProblem(p) {
+			continue
+		}
+		level := "warning"
+		if p.Level == api.LevelFault {
+			level = "fault"
+		}
+		fmt.Fprintf(b, "%s: %s\n  %s\n", level, p.Text, p.Remedy)
 	}
 }
 

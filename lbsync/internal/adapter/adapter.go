@@ -38,6 +38,7 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/lbsync/internal/config"
 	"github.com/gossip/gossip/lbsync/internal/pool"
 )
 
@@ -117,6 +118,16 @@ type PartialReader interface {
 	// that it is as last rendered, and so all pools of a new process. Plan covers only the pools that
 	// were read.
 	ReadPart(context.Context, Part) (Actual, error)
+}
+
+// Continuer is implemented by adapters that depend on the found services of their target. The others
+// are kept when these change.
+type Continuer interface {
+	// Successor returns an adapter for the target with other services. It does no I/O, and may run
+	// beside the other methods.
+	Successor(config.Target) Adapter
+	// Continue takes over what the adapter that has made this one has learned. That one is no longer used.
+	Continue(earlier Adapter)
 }
 
 // Part selects what ReadPart reads.
@@ -283,7 +294,7 @@ type Plan struct {
 // Empty reports whether there is nothing to do.
 func (p Plan) Empty() bool { return len(p.Commands) == 0 && p.Reload == "" }
 
-// Command is a change at runtime. Verb is a metric label: "add", "remove", "weight" or "drain".
+// Command is a change at runtime. Verb is a metric label: "add", "remove", "weight", "drain" or "route".
 type Command struct {
 	Verb   string
 	Pool   string

@@ -284,7 +284,7 @@ func (p *pass) restore(files [][]byte) error {
 // restore writes back the content of the files. It removes each file whose content is nil.
 func (t *Updater) restore(files [][]byte) error {
 	var errs []error
-	for i, data := range files {
+	for i, data := range files[:min(len(files), len(t.cfg.Files))] { // a fallback may be from before a reload
 		dest := t.cfg.Files[i].Dest
 		if data != nil {
 			errs = append(errs, atomicfile.Write(dest, data, atomicfile.Options{InPlace: t.cfg.Files[i].InPlace}))

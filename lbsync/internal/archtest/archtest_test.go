@@ -75,6 +75,7 @@ func TestImports(t *testing.T) {
 		"internal/desired":  "what members ask for is worked out without I/O, so that it can be tabled and fuzzed",
 		"internal/decide":   "decisions take time and views as arguments, so that histories can be replayed",
 		"internal/requests": "verdicts take the time as an argument, so that outages can be replayed",
+		"internal/route":    "the next table follows from members and entries alone, so that load balancers agree",
 		"internal/pool":     "it is plain data",
 		"internal/instance": "a state machine is tabled and replayed",
 	}

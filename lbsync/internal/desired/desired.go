@@ -23,6 +23,7 @@ import (
 	"github.com/gossip/gossip/dnsserver/zone"
 	"github.com/gossip/gossip/lbsync/internal/instance"
 	"github.com/gossip/gossip/lbsync/internal/pool"
+	"github.com/gossip/gossip/lbsync/internal/route"
 )
 
 // Match is a condition on a tag: its value must be Exact, or match Pattern completely if that is
@@ -62,6 +63,9 @@ type Spec struct {
 	Filter Filter `hcl:"-"`
 	// Failover also selects the nodes of other sites that the agent lists.
 	Failover bool
+	// With Domains, only instances that claim Route within them are selected: none if it is empty.
+	Domains []string
+	Route   string
 
 	// AddressTag is a tag with the address. Without it, the address of the member is used.
 	AddressTag string `hcl:"address_tag"`
@@ -365,8 +369,14 @@ func offers(spec Spec, m api.Member) ([]service.Instance, error) {
 		instances = []service.Instance{{Weight: service.DefaultWeight, Status: service.Passing}}
 	}
 	return slices.DeleteFunc(instances, func(i service.Instance) bool {
-		return !spec.Filter.selector().Matches(m.Node(), i)
+		return !spec.Filter.selector().Matches(m.Node(), i) || spec.lacksRoute(i)
 	}), err
+}
+
+// lacksRoute reports whether the service is for a route that an instance does not claim. The name
+// must be exact even for a role, because another spelling is another owner.
+func (spec Spec) lacksRoute(i service.Instance) bool {
+	return len(spec.Domains) > 0 && (i.Name != spec.Published || !route.Has(i.Tags, spec.Domains, spec.Route))
 }
 
 // published returns the instances that the member publishes under the name of the service.

@@ -8,6 +8,7 @@ import (
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/service"
 	"github.com/gossip/gossip/lbsync/internal/instance"
+	"github.com/gossip/gossip/lbsync/internal/route"
 )
 
 // Explain returns why a member or server gets requests or not, as a clause.
@@ -50,11 +51,25 @@ func Explain(spec Spec, members []api.Member, name string) string {
 		return why
 	}
 	if instances, _ := published(spec, m); len(instances) > 0 {
+		if spec.lacksRoute(instances[0]) {
+			return spec.whyUnrouted(instances[0])
+		}
 		missing := spec.Filter.selector().Missing(m.Node(), instances[0])
 		return "the service block requires " + missing + ", which its instance does not have"
 	}
 	return fmt.Sprintf("it has no service %s: define it on its agent, "+
 		"or set the tags role=%[1]s and port=N, or svc:%[1]s=N", cmp.Or(spec.Published, spec.Name))
+}
+
+// whyUnrouted returns why an instance does not claim the route of the service, as a clause.
+func (spec Spec) whyUnrouted(i service.Instance) string {
+	why := "its instance has no valid tag route=" + spec.Route
+	for _, tag := range route.Tags(i.Tags, spec.Domains) {
+		if tag.Refusal != "" {
+			return fmt.Sprintf("%s; the tag %q is refused: %s", why, tag.Text, tag.Refusal)
+		}
+	}
+	return why
 }
 
 // explain returns why the server gets requests or not, as a clause.

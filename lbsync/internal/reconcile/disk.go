@@ -101,6 +101,13 @@ func (s *saver) flush() {
 	}
 }
 
+// failures returns the records whose last write has failed.
+func (s *saver) failures() []*saving {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Clone(s.failed)
+}
+
 func (s *saver) stalled() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

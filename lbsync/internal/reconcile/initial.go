@@ -16,7 +16,7 @@ func (l *Loop) initial(targets []Updater) (map[string]decide.Initial, error) {
 	for _, s := range l.cfg.Services {
 		var in decide.Initial
 		var err error
-		if in.Known, err = l.store.Load(record.ServicePrefix+s.Name, &in.Last); err != nil {
+		if in.Known, err = l.store.Load(record.Service(s.Name), &in.Last); err != nil {
 			return nil, err
 		}
 		initial[s.Name] = in
@@ -68,7 +68,7 @@ func (l *Loop) dropped(before, now []string) (string, error) {
 			continue
 		}
 		var last decide.Kept
-		if _, err := l.store.Load(record.ServicePrefix+name, &last); err != nil {
+		if _, err := l.store.Load(record.Service(name), &last); err != nil {
 			return "", err
 		}
 		if len(last.Instances) > 0 {

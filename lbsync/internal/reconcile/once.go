@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/client"
 	"github.com/gossip/gossip/lbsync/internal/adapter"
 	"github.com/gossip/gossip/lbsync/internal/apply"
@@ -35,6 +36,7 @@ const silence = time.Second
 type Report struct {
 	Services []decide.Status
 	Targets  []Outcome
+	Routes   []api.BalancerProblem // of routes and found services
 }
 
 // Held reports whether some changes are held for safety.
@@ -49,7 +51,7 @@ func (r Report) Held() bool {
 			return true
 		}
 	}
-	return false
+	return slices.ContainsFunc(r.Routes, func(p api.BalancerProblem) bool { return p.Code == codeRouteWaits })
 }
 
 // Err joins the errors of the targets.
@@ -61,12 +63,13 @@ func (r Report) Err() error {
 	return errors.Join(errs...)
 }
 
-// Outage joins the outages of the targets.
+// Outage joins the outages of the targets, and the faults of routes.
 func (r Report) Outage() error {
 	var errs []error
 	for _, o := range r.Targets {
 		errs = append(errs, o.Outage)
 	}
+	errs = append(errs, Status{Problems: r.Routes}.Fault())
 	return errors.Join(errs...)
 }
 
@@ -154,14 +157,18 @@ func (l *Loop) Once(ctx context.Context, mode Mode, progress func(string)) (Repo
 	l.mu.Lock()
 	statuses, _ := l.decide(view, settle, immediately)
 	l.shared.setCommon(l.common)
+	routeProblems := l.routeProblems()
 	l.mu.Unlock()
+	for _, p := range routeProblems {
+		progress(p.Text + "; " + p.Remedy)
+	}
 	for _, st := range statuses {
 		if st.Known {
 			l.shared.setServers(st.Service.Name, desiredSet{set: st.Service, gen: st.Gen})
 		}
 	}
 
-	report := Report{Services: statuses}
+	report := Report{Services: statuses, Routes: routeProblems}
 	var saveErr error // fails each target, but does not prevent its update
 	if mode != Preview {
 		if err := l.saveOnce(statuses, progress); err != nil {

@@ -192,6 +192,9 @@ func (w *worker) noteCounters(actual adapter.Actual, err error) {
 
 	w.loop.mu.Lock()
 	defer w.loop.mu.Unlock()
+	if w.replaced {
+		return
+	}
 	w.sample.err = err
 	if err != nil {
 		return

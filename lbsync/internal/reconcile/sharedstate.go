@@ -150,6 +150,9 @@ func (b *sharedState) watch(t Updater) (desiredState, <-chan struct{}) {
 		}
 		o.sets[name] = e
 	}
+	if waits := t.Config().Waits; waits != "" {
+		o.waits = waits
+	}
 	return o, b.changed
 }
 

@@ -22,6 +22,7 @@ type Status struct {
 	Agent     AgentStatus           `json:"agent"`
 	Services  []ServiceStatus       `json:"services"`
 	Targets   []TargetStatus        `json:"targets"`
+	Routes    []RouteStatus         `json:"routes,omitempty"`
 	Overrides decide.OverrideList   `json:"overrides"`
 	Problems  []api.BalancerProblem `json:"problems"`
 }
@@ -182,8 +183,11 @@ func (l *Loop) Status() Status {
 	}
 
 	for _, s := range l.cfg.Services {
-		out.Services = append(out.Services, l.serviceStatus(s.Name))
+		if !s.IsRoutes() {
+			out.Services = append(out.Services, l.serviceStatus(s.Name))
+		}
 	}
+	out.Routes = l.routeStatus()
 
 	// No target is shown as in sync while the state cannot be saved, or the agent is isolated.
 	saveErr := l.saver.fault()
@@ -240,7 +244,9 @@ func (l *Loop) Why(service, member string) (decide.Why, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	w, ok := l.decider.Why(service, member)
-	if !ok {
+	if ok {
+		w = l.correctByOwner(w)
+	} else if w, ok = l.whyRouted(service, member); !ok {
 		return w, fmt.Errorf("unknown service %q", service)
 	}
 

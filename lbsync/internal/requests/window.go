@@ -62,6 +62,15 @@ func (w *Window) Add(now time.Time, counts Counts) {
 	w.samples = slices.DeleteFunc(w.samples, func(s sample) bool { return now.Sub(s.to) >= length })
 }
 
+// Clone returns a copy to which requests can be added.
+func (w *Window) Clone() Window {
+	samples := slices.Clone(w.samples)
+	if n := len(samples); n > 0 { // only the last one changes
+		samples[n-1].servers = maps.Clone(samples[n-1].servers)
+	}
+	return Window{samples}
+}
+
 // Rate returns the requests per second of a server within recentTime, and the share that failed.
 func (w *Window) Rate(now time.Time, server string) (perSecond, failed float64) {
 	var sum api.RequestCount

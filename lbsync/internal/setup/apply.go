@@ -188,7 +188,15 @@ func (r *run) reload(ctx context.Context, cause adapter.Cause) error {
 		}
 		return a.Reload(ctx, cause)
 	}
-	a, err := haproxy.New(r.target, record.Peek(r.cfg.StateDir).Memory(r.target.ID()))
+
+	// The numbered backends of routes must keep their states, too.
+	cfg := *r.cfg
+	cfg.Targets = []config.Target{r.target}
+	expanded, err := record.Expand(&cfg)
+	if err != nil {
+		return err
+	}
+	a, err := haproxy.New(expanded.Targets[0], record.Peek(r.cfg.StateDir).Memory(r.target.ID()))
 	if err != nil {
 		return err
 	}

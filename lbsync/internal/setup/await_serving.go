@@ -34,6 +34,9 @@ func (r *run) awaitServing(ctx context.Context) error {
 		url, _ := r.url(host)
 		r.say("%s serves %s at %s.", r.Kind, r.Service, url)
 	}
+	if r.Routes {
+		r.say("A service gets a route with a tag such as route=shop.%s/api.", r.Domains[0])
+	}
 	if !hasAddress(r.at.Addr()) {
 		r.say("This host does not have %s now, so init has tested only the listener and the servers.", r.at.Addr())
 	}
@@ -52,6 +55,11 @@ func (r *run) checkServing(ctx context.Context) error {
 	switch {
 	case !hasAddress(r.at.Addr()): // a connection would test another host
 		return r.checkStandby(ctx)
+	case r.Routes: // there may be no route yet, so any status is right
+		if _, err := head(ctx, "http://"+r.Domains[0], local(r.at).String()); err != nil {
+			return err
+		}
+		return r.checkServedCertificate(ctx)
 	case r.backendMode == modeTCP:
 		return checkStaysOpen(ctx, local(r.at))
 	case r.backendMode == modeGRPC:
@@ -77,7 +85,7 @@ func (r *run) checkStandby(ctx context.Context) error {
 	if !listens {
 		return fmt.Errorf("it does not listen at %s", r.at)
 	}
-	if r.target.HAProxy == nil || r.target.HAProxy.Runtime.Socket == "" {
+	if r.target.HAProxy == nil || r.target.HAProxy.Runtime.Socket == "" || r.Routes {
 		return nil
 	}
 

@@ -70,7 +70,7 @@ func (f facts) readCertificate(now time.Time) (keyPair, []*x509.Certificate, err
 			pair.chain, leaf.NotBefore.Format(time.RFC3339))
 	}
 	for _, host := range f.Hosts {
-		if leaf.VerifyHostname(host) != nil {
+		if !covers(leaf, host) {
 			return pair, nil, fmt.Errorf("the certificate in %s is not valid for %s; its subject alternative names are %q",
 				pair.chain, host, leaf.DNSNames)
 		}

@@ -19,7 +19,9 @@ func isOwnList(path string) bool { return filepath.Base(filepath.Dir(path)) == c
 // line.
 func crtListEntry(list change, host string) (int, string) {
 	for i, line := range list.lines() {
-		if words := strings.Fields(line); len(words) > 1 && words[0][0] != '#' && slices.Contains(words[1:], host) {
+		words := strings.Fields(line)
+		ofDomain := len(words) > 1 && words[1] == domainPrefix+host // that line also names its domain
+		if len(words) > 1 && words[0][0] != '#' && slices.Contains(words[1:], host) && !ofDomain {
 			return i, words[0]
 		}
 	}
@@ -76,12 +78,17 @@ func (h *haproxyPlanner) listCertificates(old, next frontend) error {
 			continue
 		}
 		taken := func(stem string) bool { return h.exists(stem+".pem") || h.exists(stem+".pem.key") }
-		path := freeName(filepath.Join(filepath.Dir(list.path), r.host), taken) + ".pem"
+		path := freeName(filepath.Join(filepath.Dir(list.path), strings.ReplaceAll(r.host, "*", "_")), taken) + ".pem"
 		h.support = append(h.support, change{path: path, next: []byte(r.cert.chain), link: true})
 		if r.cert.key != r.cert.chain {
 			h.support = append(h.support, change{path: path + ".key", next: []byte(r.cert.key), link: true})
 		}
-		list.insert(len(list.next), path+" "+r.host+"\n")
+		list.insert(len(list.next), path+" "+next.sniNames(r)+"\n")
+	}
+	for _, r := range next.domains() {
+		if i, path := crtListEntry(list, r.host); i >= 0 && old.sniNames(r) != next.sniNames(r) {
+			list.replace(span{i, i + 1}, []string{path + " " + next.sniNames(r)})
+		}
 	}
 
 	// Write the list, or delete it if it is empty. If the main file still refers to a list that

@@ -225,6 +225,9 @@ func (h *haproxyPlanner) addBackend() error {
 	if err := h.addToConfig(h.facts, t); err != nil {
 		return err
 	}
+	if err := h.addDomains(); err != nil {
+		return err
+	}
 	if err := h.renewBackend(); err != nil {
 		return err
 	}
@@ -240,7 +243,7 @@ func (h *haproxyPlanner) addBackend() error {
 	state, err := readForEdit(h.files, path)
 	if state.old == nil && h.target.HAProxy.Runtime.Socket != "" {
 		state.next = empty
-		h.support = []change{state}
+		h.support = append(h.support, state)
 	}
 	return err
 }

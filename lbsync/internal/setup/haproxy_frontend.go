@@ -19,6 +19,7 @@ type frontend struct {
 	name       string
 	plain, tls []netip.AddrPort
 	crtList    string // path of the file that has the certificate of each name
+	routeMap   string // path of the map of -routes
 	named      bool   // it routes by host names
 	mode       string
 	passes     passing
@@ -48,6 +49,9 @@ func (fe frontend) rule(host string) string {
 		return "default_backend " + cmp.Or(fe.fallback, fe.localBackend())
 	}
 	r := fe.route(host)
+	if domain := r.domain(); domain != "" {
+		return domainRule(domain)
+	}
 	return "use_backend " + r.backend + " if " + r.condition()
 }
 
@@ -128,14 +132,20 @@ func (fe frontend) text() string {
 		line("acl challenge path_beg %s", challengePath)
 		line("acl https req.hdr(x-forwarded-proto,1) -i https")
 	}
-	for _, r := range fe.routes {
+	for _, text := range fe.lookupLines() {
+		line("%s", text)
+	}
+	for _, r := range fe.hosts() {
 		if r.secure() {
 			line("http-request redirect prefix https://%s code 308 if !https !challenge %s", r.host, r.condition())
 		}
 	}
-	for _, r := range fe.routes {
+	for _, r := range fe.hosts() {
 		line("use_backend %s if challenge %s", fe.localBackend(), r.condition())
 		line("%s", fe.rule(r.host))
+	}
+	for _, text := range fe.routingLines() {
+		line("%s", text)
 	}
 	line("%s", fe.rule(""))
 	return b.String()
@@ -243,6 +253,10 @@ func (f facts) readFrontend(s conf.Section) frontend {
 			fe.plain = append(fe.plain, at...)
 		case l.Is("acl", "trusted_proxy", "src"):
 			fe.trusted = union(fe.trusted, w[3:])
+		case len(w) == 6 && l.Is("acl", "route_domain"):
+			fe.routes = append(fe.routes, route{host: domainPrefix + w[5], backend: routesName})
+		case len(w) > 2 && l.Is("http-request", "set-var("+routeVariable+")") && mapOfRule.MatchString(w[2]):
+			fe.routeMap = mapOfRule.FindStringSubmatch(w[2])[1]
 		case l.Is("default_backend"):
 			fe.fallback = w[1]
 		case len(w) > 7 && l.Is("use_backend", w[1], "if", "{", "var(txn.host)", "-m", "str"):

@@ -54,6 +54,9 @@ func (h *haproxyPlanner) addFrontend() error {
 	if next.front, err = old.with(h.Request, h.cert); err != nil {
 		return err
 	}
+	if err := h.useMap(&next); err != nil {
+		return err
+	}
 	if next.secure() && len(next.tls) == 0 {
 		if err := h.addHTTPS(&next, sections); err != nil {
 			return err
@@ -312,8 +315,9 @@ func (h *haproxyPlanner) backendUsers() (found []string, err error) {
 				if !selectsBackend {
 					continue
 				}
-				computed := strings.ContainsAny(l.Words[1], "%$") // it may be any backend
-				if l.Words[1] == h.Name || computed {
+				ofRoutes := l.Words[1] == routedBackend
+				computed := strings.ContainsAny(l.Words[1], "%$") && !ofRoutes // it may be any backend
+				if l.Words[1] == h.Name || computed || (ofRoutes && h.Routes) {
 					found = append(found, fmt.Sprintf("%s:%d: %s", path, l.Number, strings.Join(l.Words, " ")))
 				}
 			}

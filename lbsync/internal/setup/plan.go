@@ -159,7 +159,11 @@ func (p *plan) addToConfig(f facts, t targetSpec) (err error) {
 		p.daemonConfig.add("source \"gossip\" {}\n")
 	}
 	if find("service", f.Service) < 0 {
-		p.daemonConfig.add(serviceBlock(f.Service, f.Mode))
+		block := serviceBlock(f.Service, f.Mode)
+		if f.Routes {
+			block = routesBlock(f.Domains)
+		}
+		p.daemonConfig.add(block)
 	}
 	if hasTarget {
 		return p.parse(f, target.Name)
@@ -224,7 +228,7 @@ func (p *plan) checkGenerated(f facts) error {
 		return fmt.Errorf("%s was not written by gossip-lbsync; rename it, or choose another directory with -dir", c.path)
 	}
 	for _, name := range p.backendNames(c.old) {
-		if serviceOf(p.target, name) == "" {
+		if serviceOf(p.target, name) == "" && !isNumbered(p.target, name) {
 			return fmt.Errorf("%s has servers for %s, which %s lacks, so they would be lost; "+
 				"restore that file, or delete %[2]s from the configuration of %[4]s",
 				c.path, name, f.Config, f.Kind)

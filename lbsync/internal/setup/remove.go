@@ -100,7 +100,8 @@ func (p *plan) cutServiceIfUnused(f facts) error {
 func (p *plan) cutFromGenerated(name string) {
 	paragraphs := bytes.Split(bytes.TrimSpace(p.generated.old), []byte("\n\n"))
 	paragraphs = slices.DeleteFunc(paragraphs, func(text []byte) bool {
-		return slices.Equal(p.backendNames(text), []string{name})
+		names := p.backendNames(text)
+		return len(names) == 1 && (names[0] == name || (strings.HasPrefix(names[0], name+":") && isNumbered(p.target, names[0])))
 	})
 	if len(p.generated.old) > 0 {
 		p.generated.next = append(bytes.Join(paragraphs, []byte("\n\n")), '\n')
@@ -110,6 +111,9 @@ func (p *plan) cutFromGenerated(name string) {
 // cutServiceBlock removes the block of the service, unless it was edited.
 func (p *plan) cutServiceBlock(f facts) {
 	forms := []string{serviceBlock(f.Service, modeHTTP), serviceBlock(f.Service, modeTCP), earlierServiceBlock(f.Service)}
+	if f.Routes {
+		forms = []string{routesBlock(domainsOf(p.cfg))}
+	}
 	for _, form := range forms {
 		if removed := p.daemonConfig.cutText(form); removed {
 			return
@@ -231,6 +235,9 @@ func (r *run) uninstall(ctx context.Context) error {
 		}
 	}
 	if err := r.releaseBackend(ctx); err != nil {
+		return err
+	}
+	if err := r.removeMap(); err != nil {
 		return err
 	}
 	return remove(r.unloadedMarker())

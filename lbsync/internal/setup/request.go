@@ -46,11 +46,17 @@ type Request struct {
 	Mode           string // empty means that of an existing backend, or http
 	Remove         bool
 
+	Routes  bool // services get the routes in their tags; Check then sets Service and Hosts
+	Domains []string
+
 	at netip.AddrPort // Listen
 }
 
 // Check returns what is wrong with the request, and fills in its defaults.
 func (r *Request) Check() error {
+	if err := r.checkRoutes(); err != nil {
+		return err
+	}
 	if len(r.Hosts) > 0 && !r.Remove {
 		r.Listen = cmp.Or(r.Listen, ":80")
 	}
@@ -128,7 +134,7 @@ func (r *Request) checkNames() error {
 	var hosts, networks []string
 	for _, given := range r.Hosts {
 		host := strings.ToLower(strings.TrimSuffix(given, "."))
-		if len(host) > 253 || !hostPattern.MatchString(host) {
+		if !r.Routes && (len(host) > 253 || !hostPattern.MatchString(host)) {
 			return fmt.Errorf("-host is %q; want one name such as shop.example.com, "+
 				"in ASCII, and without a scheme, port or wildcard", given)
 		}

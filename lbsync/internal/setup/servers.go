@@ -68,13 +68,13 @@ func (r *run) planGenerated(ctx context.Context) error {
 
 		var notReady error // a problem that may end by itself
 		switch {
-		case len(st.Service.Ready()) == 0:
+		case len(st.Service.Ready()) == 0 && !r.Routes: // routes need no instance
 			notReady = noInstances(st)
 		case outcome.Err != nil:
 			return outcome.Err
 		case outcome.Skipped != "":
 			notReady = fmt.Errorf("target %s cannot be changed now: %s", outcome.ID, outcome.Skipped)
-		default:
+		case !r.Routes:
 			notReady = checkReachable(ctx, st.Service)
 		}
 
@@ -85,7 +85,7 @@ func (r *run) planGenerated(ctx context.Context) error {
 			if r.needsGRPC {
 				return checkSpeaksGRPC(ctx, st.Service)
 			}
-			if r.needsHTTP {
+			if r.needsHTTP && !r.Routes {
 				return r.checkSpeaksHTTP(ctx, st.Service)
 			}
 			return nil

@@ -157,6 +157,7 @@ func (r *run) makePlan(ctx context.Context) (err error) {
 		return err
 	}
 
+	r.noteUncovered()
 	r.noteRenewal(r.facts)
 	hook, err := r.renewalHook(r.cert)
 	r.support = append(r.support, hook)

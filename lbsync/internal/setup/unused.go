@@ -44,7 +44,7 @@ func (f facts) unusedBackends(t config.Target) (unused []string) {
 	for _, s := range sections {
 		for _, line := range s.Lines {
 			if len(line.Words) > 1 && (line.Is("use_backend") || line.Is("default_backend")) {
-				if strings.ContainsAny(line.Words[1], "%$") {
+				if strings.ContainsAny(line.Words[1], "%$") && line.Words[1] != routedBackend {
 					return nil // the name is computed, so any backend may be used
 				}
 				used[line.Words[1]] = true
@@ -53,7 +53,7 @@ func (f facts) unusedBackends(t config.Target) (unused []string) {
 	}
 
 	for _, b := range t.HAProxy.Backends {
-		if !used[b.Name] {
+		if !used[b.Name] && !isNumbered(t, b.Name) {
 			unused = append(unused, b.Name)
 		}
 	}

@@ -40,6 +40,14 @@ func NewHosts(services []string, lookup Lookup) *Hosts {
 	return &Hosts{services: services, lookup: lookup, added: make(chan struct{}, 1)}
 }
 
+// Continue starts with the addresses of an earlier resolver, which stay if a lookup fails. Call it
+// before the other methods.
+func (h *Hosts) Continue(earlier *Hosts) {
+	earlier.mu.Lock()
+	defer earlier.mu.Unlock()
+	h.addrs = maps.Clone(earlier.addrs)
+}
+
 // Complete is for instances of the configured services whose address is a host name that is not
 // resolved yet. It returns the members with the cached IP addresses of these names filled in. It
 // copies what it changes, so the argument stays as it is. It wakes Run to look up new names, and

@@ -26,6 +26,14 @@ func Services(cfg *config.Config) []string {
 	return published(cfg, func(config.Service) bool { return true })
 }
 
+// Watched returns the services whose instances the agent must send. nil means all.
+func Watched(cfg *config.Config) []string {
+	if cfg.Rules().Any() {
+		return nil
+	}
+	return Services(cfg)
+}
+
 // Failovers returns those of Services whose failover rules apply.
 func Failovers(cfg *config.Config) []string {
 	return published(cfg, func(s config.Service) bool { return s.Spec.Failover })
@@ -80,7 +88,7 @@ type Watcher struct {
 func New(cfg *config.Config, log *slog.Logger) *Watcher {
 	return &Watcher{Watcher: client.NewWatcher(client.WatcherConfig{
 		Client:   clientConfig(cfg.Source),
-		Services: Services(cfg),
+		Services: Watched(cfg),
 		AnyCase:  true,
 		Require:  Required(cfg),
 		External: true,

@@ -1,0 +1,257 @@
+package reconcile
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/client"
+	"github.com/gossip/gossip/lbsync/internal/config"
+	"github.com/gossip/gossip/lbsync/internal/record"
+	"github.com/gossip/gossip/lbsync/internal/route"
+	"github.com/gossip/gossip/lbsync/internal/source"
+)
+
+const (
+	// tableInterval is the shortest time between two tables, each of which replaces the loop.
+	tableInterval = time.Second
+	// findPause combines the changes of instances that are registered together.
+	findPause = 50 * time.Millisecond
+	// findRetry is the time after which a failed write is repeated, or a distrust is tested again.
+	findRetry = 2 * time.Second
+)
+
+// Findings is what a Finder has to report besides its table.
+type Findings struct {
+	List      []route.Finding
+	Unwritten map[string]error // why the entry of a free route could not be written, by route
+	Waits     string           // why the table cannot change now, as a clause
+	Err       error            // why it cannot change without a repair
+}
+
+// Finder follows the cluster for a configuration with routes or service "*". It writes the entries of
+// free routes, and saves each new table before the loop may use it.
+type Finder struct {
+	agent  config.Source
+	rules  route.Rules
+	source Source
+	store  *record.Store
+	log    *slog.Logger
+
+	changed chan struct{} // capacity 1
+	saved   bool          // this finder has saved table
+
+	mu       sync.Mutex
+	table    route.Table
+	findings Findings
+}
+
+// NewFinder returns a finder that continues from a table.
+func NewFinder(cfg *config.Config, table route.Table, src Source, store *record.Store, log *slog.Logger) *Finder {
+	f := &Finder{
+		agent:   cfg.Source,
+		rules:   cfg.Rules(),
+		source:  src,
+		store:   store,
+		log:     cmp.Or(log, slog.New(slog.DiscardHandler)),
+		changed: make(chan struct{}, 1),
+		table:   table,
+	}
+	if !table.Equal(cfg.Table) {
+		f.changed <- struct{}{}
+	}
+	return f
+}
+
+// Changed signals that Table may have another result.
+func (f *Finder) Changed() <-chan struct{} { return f.changed }
+
+// Table returns the newest table.
+func (f *Finder) Table() route.Table {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.table
+}
+
+// Findings returns the result of the last search.
+func (f *Finder) Findings() Findings {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.findings
+}
+
+// Run searches after each change of the members or the entries, until ctx ends. loop returns the
+// current loop, which knows whether a view can be trusted.
+func (f *Finder) Run(ctx context.Context, loop func() *Loop) {
+	var watch sync.WaitGroup
+	defer watch.Wait()
+	owners := source.NewEntries(nil)
+	if len(f.rules.Domains) > 0 {
+		owners = source.NewOwners()
+		watch.Go(func() { owners.Run(ctx, f.agent) })
+	}
+
+	for {
+		start := time.Now()
+		view, viewChanged := f.source.Watch()
+		entries, entriesChanged := owners.Watch()
+		before := f.Table()
+
+		distrust, until := loop().distrustOfTable(view, f.agent.Settle)
+		var findings Findings
+		switch {
+		case distrust != "":
+			findings.Waits = distrust
+		case entries.Unknown != "":
+			findings.Err = errors.New(entries.Unknown)
+		default:
+			findings = f.search(ctx, view.Members, entries.Entries, Apply)
+		}
+		f.report(findings)
+
+		pause := min(max(findPause, 9*time.Since(start)), tableInterval)
+		if !f.Table().Equal(before) {
+			pause = tableInterval
+			select {
+			case f.changed <- struct{}{}:
+			default:
+			}
+		}
+
+		var retry <-chan time.Time
+		if !until.IsZero() {
+			retry = time.After(time.Until(until))
+		} else if findings.Waits != "" || findings.Err != nil || len(findings.Unwritten) > 0 {
+			retry = time.After(findRetry)
+		}
+		select {
+		case <-time.After(pause):
+		case <-ctx.Done():
+			return
+		}
+		select {
+		case <-viewChanged:
+		case <-entriesChanged:
+		case <-retry:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// Once makes one search, for a single pass in that mode. loop has the configuration from before.
+func (f *Finder) Once(ctx context.Context, loop *Loop, mode Mode, progress func(string)) error {
+	settle := f.agent.Settle
+	if mode == Preview {
+		settle = 0
+	}
+	view, err := loop.await(ctx, settle, progress)
+	if err != nil {
+		return err
+	}
+	if distrust, _ := loop.distrustOfTable(view, settle); distrust != "" {
+		f.report(Findings{Waits: distrust})
+		return nil
+	}
+
+	var entries []api.Entry
+	if len(f.rules.Domains) > 0 {
+		if entries, err = source.ReadOwners(ctx, f.agent); err != nil {
+			f.report(Findings{Err: unreadOwners(err)})
+			return nil
+		}
+	}
+	f.report(f.search(ctx, view.Members, entries, mode))
+	return nil
+}
+
+func unreadOwners(err error) error {
+	return fmt.Errorf("cannot read the entries %s* of the agent: %w", route.Prefix, err)
+}
+
+// search finds the next table. Unless the mode is Preview, it writes the missing entries, and saves
+// the table. After an error, the table stays.
+func (f *Finder) search(ctx context.Context, members []api.Member, entries []api.Entry, mode Mode) (out Findings) {
+	last := f.Table()
+	next, list := last.Find(f.rules, members, entries)
+
+	free := map[string]string{}
+	for _, finding := range list {
+		if finding.Kind == route.Free {
+			free[finding.Route] = finding.Services[0]
+		}
+	}
+	if len(free) > 0 && mode != Preview {
+		out.Unwritten = source.CreateOwners(ctx, f.agent, free)
+	}
+
+	// The entries arrive on their own connection, so they can be older than the trusted view. The
+	// requests of a route that seemed to be retired would reach another service.
+	if len(f.rules.Domains) > 0 && (len(free) > 0 || next.Retires(last) || last.Lost) {
+		current, err := source.ReadOwners(ctx, f.agent)
+		if err != nil {
+			return Findings{Err: unreadOwners(err)}
+		}
+		if mode == Preview {
+			current = withOwners(current, free)
+		}
+		next, list = last.Find(f.rules, members, current)
+	}
+	out.List = list
+
+	if mode != Preview && (!f.saved || !next.Equal(last)) {
+		if err := f.store.Save(record.Found, next); err != nil {
+			out.Err = err
+			return out
+		}
+		f.saved = true
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.table = next
+	return out
+}
+
+// withOwners returns the entries as they would be after CreateOwners.
+func withOwners(entries []api.Entry, owners map[string]string) (all []api.Entry) {
+	for name, service := range owners {
+		all = append(all, api.Entry{Key: route.Prefix + name, Value: []byte(service)})
+	}
+	return append(all, entries...) // an existing entry wins
+}
+
+// report publishes the result of a search, and logs the problems that are new.
+func (f *Finder) report(findings Findings) {
+	f.mu.Lock()
+	earlier := f.findings
+	f.findings = findings
+	table := f.table
+	f.mu.Unlock()
+
+	known := earlier.problems(table)
+	for _, p := range findings.problems(table) {
+		isNew := !slices.ContainsFunc(known, func(k api.BalancerProblem) bool { return k.Text == p.Text })
+		if isNew && p.Code != codeRouteWaits { // the loop logs a distrust
+			f.log.Warn(p.Text, "remedy", p.Remedy)
+		}
+	}
+}
+
+// distrustOfTable returns why a view must not change the services and routes, as a clause, and when
+// that ends without an event. Unlike servers, routes also stay while the agent is isolated: probes do
+// not show whether its entries are current.
+func (l *Loop) distrustOfTable(view client.View, settle time.Duration) (why string, until time.Time) {
+	now := time.Now()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if why, until = source.Trust(view, l.failures.Update(view, now), settle, now); why != "" {
+		return why, until
+	}
+	return cmp.Or(source.Isolation(view), l.decider.Forgotten(view.Members)), time.Time{}
+}
