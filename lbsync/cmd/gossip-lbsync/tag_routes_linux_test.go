@@ -2,6 +2,7 @@ package main
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"crypto/tls"
 	"fmt"
@@ -142,11 +143,18 @@ func TestTagRoutesWaitForTheirEntry(t *testing.T) {
 	s := newRouteSite(t)
 	s.start()
 	s.check(s.client.KVFreeze(t.Context(), true, "test"))
-	shop := s.add("shop", "route=shop.example.com")
+	s.add("shop", "route=shop.example.com")
 	s.reports(api.LevelFault, "balancer-route-unwritten", "shop.example.com")
 	s.routes("shop.example.com", "web")
 	s.check(s.client.KVFreeze(t.Context(), false, ""))
 	s.routes("shop.example.com", "shop")
+
+	// A move to a service that is registered at the same time waits for its health check.
+	stop := s.only("shop.example.com", "shop", "next")
+	shop := s.add("next", "route=shop.example.com")
+	s.give("shop.example.com", "next")
+	s.routes("shop.example.com", "next")
+	stop()
 
 	shop.Tags = nil // the last instance loses its tag
 	register(t, s.client, shop)
@@ -263,7 +271,7 @@ func TestNewRoutesKeepStreamsAndDrains(t *testing.T) {
 	conn, err := net.Dial("tcp", s.plain)
 	s.check(err)
 	defer conn.Close()
-	fmt.Fprint(conn, "GET / HTTP/1.1\r\nHost: chat.example.com\r\nConnection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Key: x\r\n\r\n")
+	fmt.Fprint(conn, "GET / HTTP/1.1\r\nHost: chat.example.com\r\nConnection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Key: MDEyMzQ1Njc4OWFiY2RlZg==\r\n\r\n")
 	stream := bufio.NewReader(conn)
 	if resp, err := http.ReadResponse(stream, nil); err != nil || resp.StatusCode != http.StatusSwitchingProtocols { //nolint:bodyclose // conn
 		t.Fatalf("got %v, %v", resp, err)
@@ -349,12 +357,12 @@ func TestSpareBackendsRunOutDuringAMove(t *testing.T) {
 	s.routes("shop.example.com", "old")
 	s.check(s.client.ServiceDeregister(t.Context(), gone.ID))
 
-	s.only("shop.example.com", "old", "new")
+	defer s.only("shop.example.com", "old", "new")()
 	s.add("new", "route=shop.example.com")
 	s.prints("claimed by new, backend routes:3", "status")
 	s.give("shop.example.com", "new")
 	s.routes("shop.example.com", "new")
-	if text := s.read(s.generated("")); strings.Contains(text, "backend routes:1\n") || strings.Count(text, "backend routes:") != 252 {
+	if text := s.read(s.generated("")); strings.Contains(text, "backend routes:2\n") || strings.Count(text, "backend routes:") != 252 {
 		t.Errorf("the file is %s", text)
 	}
 }
@@ -382,7 +390,7 @@ func TestTagRoutesSurviveLostState(t *testing.T) {
 	lbtest.Write(t, "", s.generated(".map"), staleMap)
 	s.reloadHAProxy()
 	s.routes("b.example.com", "503")
-	s.only("b.example.com", "503", "b")
+	defer s.only("b.example.com", "503", "b")()
 	stop = s.runDaemon()
 	s.routes("a.example.com", "a", "b.example.com", "b")
 
@@ -421,4 +429,32 @@ func TestOnceAppliesTagRoutes(t *testing.T) {
 	}
 	s.routes("shop.example.com", "shop")
 	s.prints("owned by shop", "status")
+}
+
+// Either the route stays unknown, or one of the entries wins. Both load balancers must agree.
+func TestSimultaneousFirstClaims(t *testing.T) {
+	t.Parallel()
+	left, right := newRouteSite(t), newRouteSite(t)
+	second, c := left.join("second")
+	lbtest.Write(t, right.etc, "lbsync.hcl", strings.Replace(right.read(right.config), right.agent.RPCAddr(), second.RPCAddr(), 1))
+	right.client = c
+	left.start()
+	right.start()
+
+	var claims sync.WaitGroup
+	claims.Go(func() { left.add("a", "route=shop.example.com") })
+	claims.Go(func() { right.add("b", "route=shop.example.com") })
+	claims.Wait()
+	for _, s := range []routeSite{left, right} {
+		s.prints("service a@shop.example.com  1 servers", "status")
+		s.prints("service b@shop.example.com  1 servers", "status")
+	}
+	lbtest.Eventually(t, func() error {
+		owner := left.owner("shop.example.com")
+		got := []string{left.answer("shop.example.com"), right.answer("shop.example.com")}
+		if want := cmp.Or(owner, "web"); got[0] != want || got[1] != want || right.owner("shop.example.com") != owner {
+			return fmt.Errorf("got %q for the owner %q", got, owner)
+		}
+		return nil
+	})
 }

@@ -9,10 +9,13 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"time"
 
 	"github.com/gossip/gossip/lbsync/internal/adapter"
 	"github.com/gossip/gossip/lbsync/internal/atomicfile"
 	"github.com/gossip/gossip/lbsync/internal/haproxy/cli"
+	"github.com/gossip/gossip/lbsync/internal/haproxy/plan"
+	"github.com/gossip/gossip/lbsync/internal/reload"
 )
 
 // This file keeps the map from routes to backends, as a file and in the running process. The rules
@@ -20,6 +23,9 @@ import (
 
 // EmptyMap is a map without routes.
 const EmptyMap = "# Managed by gossip-lbsync. What is changed here by hand is lost.\n"
+
+// firstCheckTime limits the wait for the first health check of a new owner.
+const firstCheckTime = 5 * time.Second
 
 // liveMap is the map in the running process, as last read.
 type liveMap struct {
@@ -68,32 +74,50 @@ func (a *Adapter) provideMap(candidate string) error {
 }
 
 // readMap reads the map of the running process, unless it was last seen as it should be.
-func (a *Adapter) readMap(ctx context.Context) error {
+func (a *Adapter) readMap(ctx context.Context, instance string) error {
 	known := a.liveMap.backends != nil && (a.liveMap.path == "" || maps.Equal(a.liveMap.backends, a.wantedMap))
 	if !a.hasRoutes() || known {
 		return nil
 	}
 
 	a.liveMap = liveMap{}
-	replies, err := a.socket.Query(ctx, cli.ShowMaps())
+	reply, err := a.askWorker(ctx, instance, cli.ShowMaps())
 	if err != nil {
-		return wrapNotRunning(err)
+		return err
 	}
-	path := mapIn(cli.ParseMaps(replies[0]), a.cfg.Files[1].Dest)
+	path := mapIn(cli.ParseMaps(reply), a.cfg.Files[1].Dest)
 	if path == "" {
 		a.liveMap.backends = map[string]string{}
 		return nil
 	}
 
-	if replies, err = a.socket.Query(ctx, cli.OnMap("show map", path)); err != nil {
-		return wrapNotRunning(err)
+	if reply, err = a.askWorker(ctx, instance, cli.OnMap("show map", path)); err != nil {
+		return err
 	}
-	backends, err := cli.ParseMap(replies[0])
+	backends, err := cli.ParseMap(reply)
 	if err != nil {
 		return fmt.Errorf("haproxy at %s: %w", a.cfg.HAProxy.Runtime.Socket, err)
 	}
 	a.liveMap = liveMap{path, backends}
 	return nil
+}
+
+// askWorker returns the reply of one worker to a command, which may be empty. After a reload, the
+// replaced worker may still accept connections for a moment. Then it asks again.
+func (a *Adapter) askWorker(ctx context.Context, instance string, command cli.Command) (string, error) {
+	for range mixedTries {
+		replies, err := a.socket.Query(ctx, command, cli.ShowInfo())
+		if err != nil {
+			return "", wrapNotRunning(err)
+		}
+		if info, err := cli.ParseInfo(replies[1]); err == nil && info.Instance == instance {
+			return replies[0], nil
+		}
+		if err := reload.Pause(ctx); err != nil {
+			return "", err
+		}
+	}
+	return "", a.mixed()
 }
 
 // mapIn returns which of HAProxy's maps is dest, or "". The directory may differ in a container.
@@ -107,6 +131,18 @@ func mapIn(paths []string, dest string) string {
 		}
 	}
 	return ""
+}
+
+// awaitsFirstCheck reports whether a backend has no working server yet, but may have one in a moment.
+// A route that moves to a service which was just registered would lose requests until then.
+func awaitsFirstCheck(servers map[string]plan.Server) (awaits bool) {
+	for _, s := range servers {
+		if s.Up() && !s.InMaint() {
+			return false
+		}
+		awaits = awaits || (!s.InMaint() && s.NotFailing() && s.Since < firstCheckTime)
+	}
+	return awaits
 }
 
 // planMap adds the commands for the map, but only to a plan without other commands: a backend must
@@ -134,6 +170,9 @@ func (a *Adapter) planMap(out *adapter.Plan, seen reading) {
 			add("add map", key, a.cfg.HAProxy.RouteBackend)
 		case !exists:
 			add("add map", key, want)
+		case have != want && awaitsFirstCheck(seen.servers[want]):
+			out.Remains = append(out.Remains, "route "+key+" moves when "+want+" has passed a health check")
+			out.Again = retryInterval
 		case have != want:
 			add("set map", key, want) // "add map" would duplicate the key
 		}

@@ -51,6 +51,8 @@ func (l *Loop) takeOver(old *Loop) {
 	defer old.mu.Unlock()
 
 	l.announcer = old.announcer
+	l.suspects = old.suspects
+	l.suspects.Notify(l.wake)
 	l.decider.Continue(old.decider)
 	l.hosts.Continue(old.hosts)
 	l.shared.continueFrom(old.shared)

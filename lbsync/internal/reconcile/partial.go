@@ -15,6 +15,9 @@ const (
 	// serversPerProbe is how many servers the probes read on average. With more, only some probes
 	// read the services that are steady and healthy, and only those that have had requests.
 	serversPerProbe = 1000
+	// serversPerRoute is what the backend of a route adds to that number. It usually has few servers,
+	// but takes two requests of its own.
+	serversPerRoute = 4
 	// maxProbes limits the probes from one such read to the next. The recent requests of package
 	// requests need a read within 15 s.
 	maxProbes = 5
