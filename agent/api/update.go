@@ -99,6 +99,9 @@ type BalancerRequest struct {
 	WithoutFailover []string
 	// Rings are its pools in which a drain soon moves keys.
 	Rings []BalancerRing `codec:",omitempty"`
+	// Changes means that its services change with the cluster. It then connects again for each new
+	// announcement, so the agent waits a moment before it counts it as gone.
+	Changes bool `codec:",omitempty"`
 }
 
 // BalancerRing is a pool that assigns keys to instances, as in twemproxy. If an instance drains or is

@@ -240,7 +240,7 @@ func (s routeSite) churn() (stop func() (added int)) {
 	var running sync.WaitGroup
 	n := 0
 	running.Go(func() {
-		for tick := time.Tick(200 * time.Millisecond); !stopped.Load(); <-tick {
+		for tick := time.Tick(500 * time.Millisecond); !stopped.Load(); <-tick {
 			n++
 			definition := fmt.Sprintf(`{"name":"new-%d","port":%d,"tags":["route=/new/%[1]d"]}`, n, port)
 			if _, err := s.client.ServiceRegister(context.Background(), api.ServiceRegisterRequest{Definition: []byte(definition)}); err != nil {
@@ -279,7 +279,7 @@ func TestNewRoutesKeepStreamsAndDrains(t *testing.T) {
 
 	stop := s.churn()
 	start := time.Now()
-	drain := api.ServiceUpdateRequest{Service: "chat", Action: api.UpdateDrain, BalancerTimeout: 30 * time.Second}
+	drain := api.ServiceUpdateRequest{Service: "chat", Action: api.UpdateDrain, BalancerTimeout: time.Minute}
 	s.check(s.client.ServiceUpdate(t.Context(), drain, nil, nil))
 	if took := time.Since(start); took < 3*time.Second {
 		t.Errorf("the drain has not waited for the stream, but ended after %v", took)

@@ -58,8 +58,11 @@ func newRouteSite(t *testing.T) routeSite {
 // start sets the routes up, and runs gossip-lbsync until stop is called.
 func (s routeSite) start() (stop func()) {
 	s.Helper()
-	s.must("web")
-	s.mustRoutes("-domain example.com")
+	for _, init := range []func() result{s.try("web"), s.tryRoutes("-domain example.com")} {
+		if r := init(); r.code != exitOK {
+			s.Fatalf("got %+v", r)
+		}
+	}
 	return s.runDaemon()
 }
 

@@ -4,8 +4,10 @@ import (
 	"context"
 	"maps"
 	"reflect"
+	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/lbsync/internal/apply"
@@ -15,6 +17,20 @@ import (
 // A new table of routes replaces the loop as often as once a second. This file lets the new loop
 // continue the old one, whose settings are the same. Otherwise frequent new routes would restart
 // drain.timeout, the times of held removals, and the counters that a deploy watches.
+
+// maxPassWait limits AwaitPasses, so that a target that hangs delays no other for long.
+const maxPassWait = 3 * time.Second
+
+// AwaitPasses waits until no target with found services is in a pass. Its next pass could not start
+// earlier anyway, and between two passes it reads the counters for a deploy.
+func (l *Loop) AwaitPasses(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, maxPassWait)
+	defer cancel()
+	busy := func(w *worker) bool { return w.passing.Load() && (w.Config().FollowsAll || w == l.routeWorker()) }
+	for tick := time.Tick(10 * time.Millisecond); ctx.Err() == nil && slices.ContainsFunc(l.workers, busy); {
+		<-tick
+	}
+}
 
 // WillContinue must be called before the context of Run ends, if a loop with Options.Continues
 // follows. The connection over which the agent asks then stays open.
@@ -88,6 +104,7 @@ func (w *worker) takeOver(old *worker) {
 	w.previous = old
 	old.replaced = true
 
+	w.counted = old.counted
 	w.sample = sample{err: old.sample.err, instance: old.sample.instance}
 	if old.sample.services != nil {
 		w.sample.services = map[string]serviceSample{}
@@ -100,13 +117,13 @@ func (w *worker) takeOver(old *worker) {
 			w.recent[s.Name] = &recent{Window: r.Clone(), last: r.last, unconnected: r.unconnected}
 		}
 	}
+	w.observer = old.observer
 
 	old.mu.Lock()
 	defer old.mu.Unlock()
 	w.status = old.status
 	w.refused = old.refused
 	w.seen = old.seen
-	w.observer = old.observer
 }
 
 // takeOverPasses copies what only the passes use, such as the pauses between reloads. The earlier
@@ -117,6 +134,16 @@ func (w *worker) takeOverPasses() {
 		return
 	}
 	w.previous = nil // or all earlier loops would stay in memory
+
+	// Its last pass may have ended after takeOver.
+	status, refused := old.lastPass()
+	w.set(func(s *TargetStatus) {
+		*s = status
+		w.refused = refused
+	})
+	if found := old.loop.shared.observedOf(w.ID()); found.gens != nil {
+		w.loop.shared.report(w.ID(), found)
+	}
 
 	w.reloads = old.reloads
 	w.retry = old.retry

@@ -108,8 +108,10 @@ func (f *Finder) Run(ctx context.Context, loop func() *Loop) {
 		switch {
 		case distrust != "":
 			findings.Waits = distrust
-		case entries.Unknown != "":
+		case entries.Failed:
 			findings.Err = errors.New(entries.Unknown)
+		case entries.Unknown != "":
+			findings.Waits = entries.Unknown
 		default:
 			findings = f.search(ctx, view.Members, entries.Entries, Apply)
 		}

@@ -32,6 +32,7 @@ type Entries struct {
 type EntryList struct {
 	Entries []api.Entry // sorted by key
 	Unknown string      // why they are not known yet, as a clause; empty if they are
+	Failed  bool        // Unknown is an error, and not only the wait for the first list
 	// Connection differs between two lists if the agent may have restarted.
 	Connection int
 }
@@ -139,6 +140,7 @@ func (e *Entries) update() {
 		case ok:
 			e.now.Entries = append(e.now.Entries, list...)
 		case e.err != nil:
+			e.now.Failed = true
 			e.now.Unknown = fmt.Sprintf("cannot read the entries %s* of the agent: %v", prefix, e.err)
 		default:
 			e.now.Unknown = fmt.Sprintf("the agent has not sent its entries %s* yet", prefix)

@@ -14,6 +14,8 @@ import (
 func TestReportOutlastsANewAnnouncement(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWatched(t)
+		w.request.Changes = true
+		w.connect()
 		synctest.Wait()
 		report := api.BalancerAnswer{Name: "edge", ID: w.lb.local[key("lb", "edge")].reportID, Done: true}
 		report.Routes = api.ListOf(api.BalancerRoute{Route: "example.com/a", Service: "www"})
@@ -22,6 +24,11 @@ func TestReportOutlastsANewAnnouncement(t *testing.T) {
 		}
 
 		w.set(true)
+		w.detach()
+		w.detach = func() {}
+		if a := w.lb.askLocal(api.BalancerQuestion{Service: "www", Serving: true}, true); a.Gone || a.Waiting == "" {
+			t.Errorf("an update does not wait for the new announcement: %+v", a)
+		}
 		w.connect()
 		synctest.Wait()
 		problems := w.lb.local[key("lb", "edge")].problems(nil, time.Now())
