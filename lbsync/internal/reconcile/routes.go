@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/x/suggest"
 	"github.com/gossip/gossip/lbsync/internal/config"
 	"github.com/gossip/gossip/lbsync/internal/decide"
 	"github.com/gossip/gossip/lbsync/internal/route"
@@ -128,7 +129,7 @@ func (l *Loop) emptyRoutes() (list []api.BalancerProblem) {
 	slices.Sort(empty)
 	for _, name := range empty {
 		p := api.BalancerProblem{Level: api.LevelFault, Code: codeRouteEmpty}
-		retire := "to retire the route, run `sudo gossip kv rm " + route.Prefix + name + "`"
+		retire := "to retire the route, run `" + suggest.Command("gossip kv rm", route.Prefix+name) + "`"
 		if owner := table.Owners[name]; owner == "" {
 			p.Text = fmt.Sprintf("route %s answers 503, because its entry is not the name of a service", name)
 			p.Remedy = fmt.Sprintf("run `%s`; %s", moveCommand(name, "SERVICE"), retire)
@@ -160,7 +161,7 @@ func (l *Loop) hiddenRoutes() (list []api.BalancerProblem) {
 }
 
 func moveCommand(name, service string) string {
-	return "sudo gossip kv put " + route.Prefix + name + " " + service
+	return suggest.Command("gossip kv put", route.Prefix+name, service)
 }
 
 // problems returns the findings that need an operator, without a target.
