@@ -1,6 +1,7 @@
 package haproxy
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,8 +12,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/gossip/gossip/agent/x/safefile"
 	"github.com/gossip/gossip/lbsync/internal/adapter"
-	"github.com/gossip/gossip/lbsync/internal/atomicfile"
 	"github.com/gossip/gossip/lbsync/internal/haproxy/cli"
 	"github.com/gossip/gossip/lbsync/internal/haproxy/plan"
 	"github.com/gossip/gossip/lbsync/internal/reload"
@@ -70,7 +71,8 @@ func (a *Adapter) provideMap(candidate string) error {
 	if _, err := os.Stat(f.Dest); !errors.Is(err, fs.ErrNotExist) || !willBeInstalled {
 		return nil
 	}
-	return atomicfile.Write(f.Dest, a.renderMap(), atomicfile.Options{Mode: f.Mode, User: f.User, Group: f.Group})
+	// Package atomicfile would take the new map, which waits beside it, for a leftover.
+	return safefile.Create(f.Dest, a.renderMap(), cmp.Or(f.Mode, 0o644))
 }
 
 // readMap reads the map of the running process, unless it was last seen as it should be.
