@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"testing"
 	"time"
-
-	"github.com/gossip/gossip/lbsync/internal/lbtest"
 )
 
 func TestFiveHundredRoutes(t *testing.T) {
@@ -35,11 +33,7 @@ func TestFiveHundredRoutes(t *testing.T) {
 	if s.worker() != worker {
 		t.Errorf("HAProxy was reloaded: %s", daemon.Output())
 	}
-	lbtest.Write(t, "/tmp/rt", "pid", fmt.Sprint(daemon.Pid))                        //MEASURE
-	cpu := func() string { return s.read(fmt.Sprintf("/proc/%d/stat", daemon.Pid)) } //MEASURE
 	time.Sleep(3 * time.Second)
 	t.Log(cpu())
 	time.Sleep(30 * time.Second)
-	t.Log(cpu())                                                                                           //MEASURE
-	t.Log(s.read(fmt.Sprintf("/proc/%d/status", daemon.Pid)), daemon.Output()[len(daemon.Output())-2500:]) //MEASURE
 }
