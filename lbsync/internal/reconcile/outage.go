@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -230,7 +231,10 @@ func (w *worker) updateOutage(actual adapter.Actual) {
 		}
 		w.loop.metrics.inSync.set(w.ID(), s.State == InSync)
 	})
-	w.loop.metrics.up(w.ID(), health.up)
+	if w.up == nil || !maps.Equal(health.up, w.up) { // replacing the gauges of 500 routes at each probe is costly
+		w.up = health.up
+		w.loop.metrics.up(w.ID(), health.up)
+	}
 
 	w.changes.log("outage", health.outage, func() {
 		if health.outage != "" {
