@@ -60,8 +60,8 @@ const (
 // CodeNoServer is BalancerProblem.Code and Finding.Code if no server of a service works in a load balancer.
 const CodeNoServer = "balancer-no-server"
 
-// CodeRoutePrefix begins BalancerProblem.Code and Finding.Code for the problems of routes from tags.
-const CodeRoutePrefix = "balancer-route-"
+// RouteProblemPrefix begins BalancerProblem.Code and Finding.Code for the problems of routes from tags.
+const RouteProblemPrefix = "balancer-route-"
 
 // The values of BalancerProblem.Code and Finding.Code for failed requests.
 const (

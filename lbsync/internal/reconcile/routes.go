@@ -17,7 +17,7 @@ import (
 // This file reports routes and found services: in the status, as problems, and for "why".
 
 // The values of api.BalancerProblem.Code. The agent keeps one problem for each code that begins with
-// api.CodeRoutePrefix, and each service.
+// api.RouteProblemPrefix, and each service.
 const (
 	codeRouteEmpty     = "balancer-route-no-instance"
 	codeRouteConflict  = "balancer-route-conflict"
@@ -40,7 +40,7 @@ type RouteStatus struct {
 
 // IsRouteProblem reports whether a problem concerns routes or found services.
 func IsRouteProblem(p api.BalancerProblem) bool {
-	return strings.HasPrefix(p.Code, api.CodeRoutePrefix) || p.Code == codeSkipped
+	return strings.HasPrefix(p.Code, api.RouteProblemPrefix) || p.Code == codeSkipped
 }
 
 // routeWorker returns the first worker whose target has routes, or nil.

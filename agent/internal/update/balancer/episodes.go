@@ -32,7 +32,7 @@ func subjectOf(p api.BalancerProblem) subject {
 	if ofRequests(p) {
 		return subject{target: p.Target, level: p.Level, service: strings.Join(p.Services, " "), node: p.Node}
 	}
-	if strings.HasPrefix(p.Code, api.CodeRoutePrefix) {
+	if strings.HasPrefix(p.Code, api.RouteProblemPrefix) {
 		return subject{code: p.Code, target: p.Target, level: p.Level, service: strings.Join(p.Services, " ")}
 	}
 	return subject{target: p.Target, level: p.Level}
