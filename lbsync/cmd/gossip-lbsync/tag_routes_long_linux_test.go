@@ -33,7 +33,4 @@ func TestFiveHundredRoutes(t *testing.T) {
 	if s.worker() != worker {
 		t.Errorf("HAProxy was reloaded: %s", daemon.Output())
 	}
-	time.Sleep(3 * time.Second)
-	t.Log(cpu())
-	time.Sleep(30 * time.Second)
 }
