@@ -86,10 +86,14 @@ func (b *bench) serf(k agentKind) []agentKind {
 var versionPattern = regexp.MustCompile(`\d+\.\d+\.\d+`)
 
 // installed returns the path of a program and notes its version. It returns "" if it is missing.
-func (b *bench) installed(program, versionFlag string) string {
+// It looks in PATH, and then in the folders.
+func (b *bench) installed(program, versionFlag string, folders ...string) string {
 	path, err := exec.LookPath(program)
-	if err != nil { // Debian's daemons are not in the PATH of ordinary users
-		path, err = exec.LookPath("/usr/sbin/" + program)
+	// Debian's daemons are not in the PATH of ordinary users.
+	for _, folder := range append(folders, "/usr/sbin") {
+		if err != nil {
+			path, err = exec.LookPath(filepath.Join(folder, program))
+		}
 	}
 	if err != nil {
 		b.note("**Not measured**: %s is not installed.", program)
