@@ -14,7 +14,7 @@ const (
 	threeHosts, fromConsul        = "guide/three-hosts", "guide/from-consul"
 	recipes, production, problems = "guide/recipes", "guide/production", "guide/problems"
 	howItWorks, removeGossip      = "guide/how-it-works", "guide/remove-gossip"
-	callAService                  = "guide/call-a-service"
+	callAService, routesPage      = "guide/call-a-service", "guide/routes"
 
 	tutorial, application         = "guide/deploy/tutorial", "guide/deploy/application"
 	daily, assets, withoutDocker  = "guide/deploy/daily", "guide/deploy/assets", "guide/deploy/without-docker"
@@ -25,7 +25,7 @@ const (
 
 // guidePages are both guides, and the pages of the reference that have procedures.
 var guidePages = []string{
-	"guide/README", threeHosts, callAService, howItWorks, fromConsul, production, recipes, problems, removeGossip,
+	"guide/README", threeHosts, routesPage, callAService, howItWorks, fromConsul, production, recipes, problems, removeGossip,
 	tutorial, application, withoutDocker, assets, daily, deployRecipes, deployProblems,
 	"SECURITY", "upgrade", "reference/install", repositoryPage,
 	"reference/agent/tokens", "reference/agent/remote-access", "reference/agent/encryption",
@@ -209,7 +209,7 @@ func TestEachPageOfTheGuidesIsExecuted(t *testing.T) {
 
 func TestDiscoveryNeedsNoTermOfDeploys(t *testing.T) {
 	term := regexp.MustCompile(`(?i)\b(releases?|waves?|undo|compose|rollouts?)\b`)
-	for _, page := range []string{threeHosts, callAService, howItWorks, fromConsul, production, recipes, problems, removeGossip} {
+	for _, page := range []string{threeHosts, routesPage, callAService, howItWorks, fromConsul, production, recipes, problems, removeGossip} {
 		if found := term.FindAllString(codeBlock.ReplaceAllString(readPage(t, page), ""), -1); found != nil {
 			t.Errorf("docs/%s.md has %q", page, found)
 		}
