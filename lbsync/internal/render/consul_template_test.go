@@ -36,6 +36,7 @@ func TestTranslations(t *testing.T) {
 		server  = "{{with first .Services.web.Servers}}{{CELL}}{{end}}"
 	)
 	cases := map[string]struct{ text, want string }{
+		`range services`:                {"{{CELL}}{{.Name}}:{{range serving .}} {{.Name}}{{end}}{{end}}", "web: a b"},
 		`range service "web"`:           {servers, "a b"},
 		`range service "v2.web"`:        {servers, "a"},
 		`.Address`:                      {server, "10.0.0.1"},
