@@ -138,6 +138,29 @@ func TestTagRoutesHaveOneOwner(t *testing.T) {
 	}
 }
 
+func TestOnlyBrokenRoutesAreLogged(t *testing.T) {
+	t.Parallel()
+	s := newRouteSite(t)
+	s.must("web")
+	daemon := program(t, "run", "-config", s.config)
+	s.prints("target haproxy/edge  in sync", "status")
+	s.mustRoutes("-domain example.com")
+	for _, name := range []string{"shop", "cart"} {
+		s.add(name, "route=/"+name)
+		s.routes("example.com/"+name, name)
+	}
+	if log := daemon.Output(); strings.Contains(log, "outage") || strings.Contains(log, "no routes or services") {
+		t.Errorf("the log has a false alarm:\n%s", log)
+	}
+
+	closed := portOf(lbtest.FreeAddr(t, "127.0.0.1"))
+	register(t, s.client, instance{Name: "closed", Port: closed, Tags: []string{"route=/closed"}})
+	s.reports(api.LevelFault, api.CodeNoServer, "closed")
+	agenttest.Poll(t, "an outage in the log", func() bool {
+		return strings.Contains(daemon.Output(), "outage: clients get errors")
+	}, daemon.Output)
+}
+
 func TestTagRoutesWaitForTheirEntry(t *testing.T) {
 	t.Parallel()
 	s := newRouteSite(t)

@@ -15,6 +15,7 @@ import (
 	"github.com/gossip/gossip/lbsync/internal/adapter"
 	"github.com/gossip/gossip/lbsync/internal/config"
 	"github.com/gossip/gossip/lbsync/internal/pool"
+	"github.com/gossip/gossip/lbsync/internal/route"
 )
 
 // minDownLogged is how long a server must be down to be logged.
@@ -110,7 +111,7 @@ func healthOf(servers []adapter.ActualServer) serverHealth {
 			health.slow[service] = cmp.Or(health.slow[service], api.LevelWarn) // keep the fault of another backend
 		}
 
-		if up == 0 {
+		if up == 0 && !routeStarts(backend) {
 			outages = append(outages, "no server of backend "+name+" takes traffic")
 			if len(down) > 0 {
 				health.unserved[service] = down[0]
@@ -123,6 +124,15 @@ func healthOf(servers []adapter.ActualServer) serverHealth {
 	health.outage = strings.Join(outages, "; ")
 	health.longDown = strings.Join(longDown, " ")
 	return health
+}
+
+// routeStarts reports whether a backend belongs to a route, and all its servers await their first
+// health check. Each new route begins that way, so it is no outage.
+func routeStarts(backend []adapter.ActualServer) bool {
+	_, isClaim := route.ClaimOf(backend[0].Service)
+	return isClaim && !slices.ContainsFunc(backend, func(s adapter.ActualServer) bool {
+		return s.Out || s.Draining || s.Failing || s.For >= minDownLogged
+	})
 }
 
 // splitByPool cuts a list of servers that is sorted by pool into one list for each pool.

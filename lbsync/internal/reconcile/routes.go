@@ -256,9 +256,9 @@ func (l *Loop) whyRouted(service, member string) (decide.Why, bool) {
 
 // correctByOwner adjusts the explanation for a claim whose backend gets no requests.
 func (l *Loop) correctByOwner(w decide.Why) decide.Why {
-	service, name, isClaim := strings.Cut(w.Service, "@")
-	host, _, _ := strings.Cut(name, "/")
-	owner, hasEntry := l.cfg.Table.Owners[name]
+	claim, isClaim := route.ClaimOf(w.Service)
+	host, _, _ := strings.Cut(claim.Route, "/")
+	owner, hasEntry := l.cfg.Table.Owners[claim.Route]
 	switch {
 	case !isClaim:
 		return w
@@ -266,7 +266,7 @@ func (l *Loop) correctByOwner(w decide.Why) decide.Why {
 		w.Rule = "-host has given " + host + " to a service"
 	case !hasEntry:
 		w.Rule = "the route has no owner"
-	case owner != service:
+	case owner != claim.Service:
 		w.Rule = "the route belongs to " + cmp.Or(owner, "no service")
 	default:
 		return w

@@ -25,6 +25,13 @@ type Claim struct {
 // Name identifies the claim in the status, in metrics and in orders.
 func (c Claim) Name() string { return c.Service + "@" + c.Route }
 
+// ClaimOf is the reverse of Name, without the number and the tags. It returns false for the name of
+// any other service.
+func ClaimOf(name string) (c Claim, ok bool) {
+	c.Service, c.Route, ok = strings.Cut(name, "@")
+	return c, ok
+}
+
 // Table is what was found in the cluster. It is saved, and never modified.
 type Table struct {
 	// Known means that the table is the result of Find.
