@@ -15,6 +15,7 @@ import (
 	"github.com/gossip/gossip/lbsync/internal/desired"
 	"github.com/gossip/gossip/lbsync/internal/reconcile"
 	"github.com/gossip/gossip/lbsync/internal/record"
+	"github.com/gossip/gossip/lbsync/internal/route"
 )
 
 // readTarget reads its load balancer in each pass, without which it would confirm nothing.
@@ -82,6 +83,57 @@ func TestUpdatesIgnoreOnlyTheTargetThatSaysSo(t *testing.T) {
 					if answer := loop.Answer(drain); answer.Done != (drains && tt.ignored) {
 						t.Errorf("drains %v: got %+v", drains, answer)
 					}
+				}
+			})
+		})
+	}
+}
+
+// The block web uses the instances of Web, unless some are spelled web. A template that finds Web through
+// service "*" must not confirm their drain in its place.
+func TestDrainAwaitsEachSpellingThatSelectsIt(t *testing.T) {
+	t.Parallel()
+	for other, wantDone := range map[string]bool{"Web": false, "web": true} {
+		t.Run(other, func(t *testing.T) {
+			t.Parallel()
+			guard := config.Guard{MinServers: 1, MaxRemoval: 1, AllowEmpty: true}
+			list := config.Target{Kind: config.KindTemplate, Name: "list", Services: []string{"*"},
+				Files: []config.File{{Dest: "list"}}}
+			cfg := &config.Config{
+				Source:  config.Source{Resync: time.Minute},
+				Targets: []config.Target{list, www()},
+				Services: []config.Service{
+					{Name: "web", Spec: desired.Spec{Name: "web", Published: "web"}, Guard: guard},
+					{Name: "*", Guard: guard},
+				},
+			}
+			o := allServices(t)
+			o.Config = cfg.Expand(route.Table{Known: true, Services: []string{"Web"}})
+
+			synctest.Test(t, func(t *testing.T) {
+				src := newSource()
+				o.Source = src
+				o.Targets = []reconcile.Updater{
+					readTarget{&fakeTarget{cfg: o.Config.Targets[0]}},
+					&fakeTarget{cfg: www(), err: errors.New("broken")},
+				}
+				loop := mustNew(t, o)
+				defer inBackground(t, loop.Run)()
+
+				for _, drains := range []bool{false, true} {
+					members := []api.Member{member("a", "10.0.0.1:80", "alive"), member("b", "10.0.0.2:80", "alive")}
+					for i, name := range []string{"Web", other} {
+						members[i].Tags = nil
+						members[i].Registered = []service.Instance{
+							{ID: name, Name: name, Port: 80, Weight: 1, Status: service.Passing, Drain: drains && i == 0},
+						}
+					}
+					src.members(members...)
+					time.Sleep(time.Minute)
+				}
+				drain := api.BalancerQuestion{ID: 1, Node: "a", Service: "Web", Instances: []string{"Web"}}
+				if answer := loop.Answer(drain); answer.Done != wantDone {
+					t.Errorf("got %+v", answer)
 				}
 			})
 		})
