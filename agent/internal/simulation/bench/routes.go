@@ -23,6 +23,8 @@ const (
 	fewRoutes, manyRoutes = 10, 500
 	routeHosts            = 5 // agents with services; one more has the proxy
 	routeClients          = 8
+
+	routeRest = 10 * time.Second // for which a proxy is measured without requests
 )
 
 // routedFleet is a cluster whose services ask for routes with tags, and a proxy on its first host.
@@ -95,19 +97,25 @@ func (f *routedFleet) measure(n int, firstAnswer target) error {
 	}
 	f.sleep(2 * time.Second)
 
+	// Health checks cost the same with and without requests. This comes before the requests, so that
+	// their late costs, such as closing connections, do not count as rest.
+	pid := strconv.Itoa(f.proxy.processes[0].Process.Pid)
+	rest, _ := usageDuring(pid, func() error { f.sleep(routeRest); return nil })
+	f.put(f.proxy.label, fmt.Sprintf("%d routes: the proxy at rest, share of a core", n), "%",
+		noTarget, 100*rest.share())
+
 	// A short round opens the connections before the measurement.
 	if err := f.sendToAll(n); err != nil {
 		return err
 	}
 	const rounds, requests = 3, 2000 // of each client
-	pid := strconv.Itoa(f.proxy.processes[0].Process.Pid)
 	for range rounds {
-		before := familyCPU(pid)
-		if err := f.sendToAll(requests); err != nil {
+		busy, err := usageDuring(pid, func() error { return f.sendToAll(requests) })
+		if err != nil {
 			return err
 		}
 		f.put(f.proxy.label, fmt.Sprintf("%d routes: processor time of the proxy for a request", n), "µs",
-			relative(0.5, traefik), (familyCPU(pid)-before).Seconds()*1e6/routeClients/requests)
+			relative(0.5, traefik), busy.beyond(rest).Seconds()*1e6/routeClients/requests)
 	}
 
 	for range f.set.trials {
@@ -120,6 +128,23 @@ func (f *routedFleet) measure(n int, firstAnswer target) error {
 			firstAnswer, ms(time.Since(began)))
 	}
 	return nil
+}
+
+// cpuUsage is the processor time of a proxy in a period.
+type cpuUsage struct{ cpu, period time.Duration }
+
+// usageDuring measures a process and its children while work runs.
+func usageDuring(pid string, work func() error) (cpuUsage, error) {
+	before, began := familyCPU(pid), time.Now()
+	err := work()
+	return cpuUsage{familyCPU(pid) - before, time.Since(began)}, err
+}
+
+func (u cpuUsage) share() float64 { return u.cpu.Seconds() / u.period.Seconds() }
+
+// beyond returns the processor time without what the proxy would have used at rest in the same period.
+func (u cpuUsage) beyond(rest cpuUsage) time.Duration {
+	return u.cpu - time.Duration(rest.share()*float64(u.period))
 }
 
 // measureRest measures gossip-lbsync while nothing changes. Traefik has no such separate program.
