@@ -8,6 +8,7 @@ import (
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/client"
+	"github.com/gossip/gossip/agent/internal/cli"
 	"github.com/gossip/gossip/agent/internal/cli/output"
 )
 
@@ -21,18 +22,20 @@ type requestsReport struct {
 // Serf agent closes the connection.
 func explainRequests(ctx context.Context, cl *client.Client, name string) (r requestsReport, err error) {
 	r.serviceReport, err = explainService(ctx, cl, name)
-	if err != nil || len(r.Instances) == 0 {
+	if err != nil && !errors.Is(err, cli.ErrSilent) {
 		return r, err
 	}
-	resp, err := cl.Requests(ctx, api.RequestsRequest{Service: name})
-	if errors.Is(err, client.ErrUnsupported) {
-		return r, nil
-	}
+
+	// Also a service without instances can own a route, whose clients then get errors.
+	resp, requestsErr := cl.Requests(ctx, api.RequestsRequest{Service: name})
 	r.Warnings = append(r.Warnings, resp.Problems...)
+	if len(r.Instances) == 0 || errors.Is(requestsErr, client.ErrUnsupported) {
+		return r, err
+	}
 	if resp.Balanced {
 		r.Requests = &resp
 	}
-	return r, err
+	return r, requestsErr
 }
 
 // text returns the report of the service, followed by the rate and the failures of each instance.
