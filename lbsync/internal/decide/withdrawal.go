@@ -30,21 +30,25 @@ func (s *service) updateWithdrawals(view View, want desired.Result) {
 
 	for name, i := range s.instances {
 		i.withdrawal = withdrawal{}
-		if srv, listed := want.Server(name); listed && srv.Volatile() != i.Volatile {
+		if srv, listed := want.Server(name); listed {
+			s.unsaved = s.unsaved || srv.Volatile() != i.Volatile
 			i.Volatile = srv.Volatile()
-			s.unsaved = true
+			i.listedIn = view.Connection
 		}
+		// A new connection is not trusted, because its list may be incomplete. That cannot explain
+		// why it has dropped an instance that it had.
+		dropped := !view.Connection.IsZero() && i.listedIn.Equal(view.Connection)
 
 		// An agent that has restarted without its data learns of a member before it has its instances.
 		i.wasUnknown = i.Ask == instance.Vanished || (i.wasUnknown && i.Ask == instance.Withdrew)
-		if !trusted || i.wasUnknown || (i.Ask != instance.Withdrew && i.Ask != instance.Left) {
+		if (!trusted && !dropped) || i.wasUnknown || (i.Ask != instance.Withdrew && i.Ask != instance.Left) {
 			continue
 		}
 
 		// The node of an external service is listed as left once its last instance is deregistered.
 		// A volatile instance disappears in the same way if its agent has only restarted.
 		i.withdrawal.deregistered = provenSelection && !i.Volatile && view.index.Deregistered(s.cfg.Spec, i.Server)
-		if i.Ask == instance.Withdrew {
+		if trusted && i.Ask == instance.Withdrew {
 			i.withdrawal.replaced = anyWanted
 			i.withdrawal.mayBeEmpty = s.cfg.Guard.AllowEmpty
 		}

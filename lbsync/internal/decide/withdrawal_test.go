@@ -3,6 +3,7 @@ package decide_test
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/lbsync/internal/config"
@@ -252,6 +253,32 @@ func TestAnAgentForgetsAVolatileInstance(t *testing.T) {
 			if got := ready(d, blue(tt.members, 1, withdrawals["deregistered"].change)); got != tt.want {
 				t.Errorf("%s, restarts %t: %q have traffic, want %q", name, restarts, got, tt.want)
 			}
+		}
+	}
+}
+
+// Otherwise the next program on its port would get the requests for all of settle.
+func TestDeregistrationWhileTheConnectionSettles(t *testing.T) {
+	t.Parallel()
+	settling := func(view decide.View, connection time.Time) decide.View {
+		view.Distrust = "the list of members may be incomplete"
+		view.Connection = connection
+		return view
+	}
+	for name, tt := range map[string]struct {
+		listedIn, missingIn time.Time
+		way, want           string
+	}{
+		"on the connection that has listed it": {start, start, "deregistered", "b"},
+		"after a restart of the agent":         {start, start.Add(sec), "deregistered", "a b"},
+		"an agent that has not joined":         {time.Time{}, time.Time{}, "deregistered", "a b"},
+		"only a tag has changed":               {start, start, "another tag of the instance", "a b"},
+	} {
+		d := decide.New(selectsBlue(), nil)
+		ready(d, blue("a b", 0, nil))
+		ready(d, settling(blue("a b", 0, nil), tt.listedIn))
+		if got := ready(d, settling(blue("a b", 1, withdrawals[tt.way].change), tt.missingIn)); got != tt.want {
+			t.Errorf("%s: %q have traffic, want %q", name, got, tt.want)
 		}
 	}
 }

@@ -57,6 +57,14 @@ func Trust(view client.View, failures Failures, settle time.Duration, now time.T
 	return "", time.Time{}
 }
 
+// JoinedConnection returns decide.View.Connection.
+func JoinedConnection(view client.View) time.Time {
+	if !view.Connected || view.Confidence == nil || !view.Confidence.Synced {
+		return time.Time{}
+	}
+	return view.Since
+}
+
 // Measured reports whether the agent decides by probes which instances of failed members it holds.
 func Measured(view client.View) bool { return view.Confidence != nil && view.Confidence.Measured }
 
