@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -436,6 +437,32 @@ func TestTagRoutesSurviveLostState(t *testing.T) {
 	s.routes("a.example.com", "a", "b.example.com", "b")
 	if s.read(s.generated(""))+s.read(s.generated(".map")) != files {
 		t.Error("the files have changed")
+	}
+}
+
+// HAProxy still has the routes of the lost table, so an update must not take the service for unused.
+func TestUpdateWaitsWhileTheTableIsLost(t *testing.T) {
+	t.Parallel()
+	s := newRouteSite(t)
+	s.add("shop", "route=shop.example.com")
+	stop := s.start()
+	s.routes("shop.example.com", "shop")
+	request := api.ServiceUpdateRequest{Service: "shop", BalancerTimeout: 10 * time.Second}
+	s.check(s.client.ServiceUpdate(t.Context(), request, func(context.Context) error { return nil }, nil))
+
+	stop()
+	s.check(os.RemoveAll(s.path("state")))
+	lbtest.Write(t, "", s.config, regexp.MustCompile(`settle *= ".*"`).ReplaceAllString(s.read(s.config), `settle = "1m"`))
+	s.launch()
+	s.prints("may be incomplete for 1m", "status")
+
+	request.BalancerTimeout = time.Second
+	restart := func(context.Context) error {
+		t.Errorf("the update has begun, and its route answers %s", s.answer("shop.example.com"))
+		return nil
+	}
+	if err := s.client.ServiceUpdate(t.Context(), request, restart, nil); err == nil {
+		t.Error("the update has succeeded")
 	}
 }
 

@@ -90,7 +90,7 @@ func (s routeSite) tryRoutes(line string) func() result {
 
 func (s routeSite) mustRoutes(line string) {
 	s.Helper()
-	if r := s.tryRoutes(line)(); r.code != exitOK {
+	if r := s.tryRoutes(line)(); r.code != exitOK || strings.Contains(r.stdout, "backend routes:250") {
 		s.Fatalf("%s: %+v", line, r)
 	}
 	s.unchanged(exitOK, "Nothing to change", s.tryRoutes(line))

@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/gossip/gossip/agent/x/safefile"
@@ -25,8 +26,11 @@ import (
 // EmptyMap is a map without routes.
 const EmptyMap = "# Managed by gossip-lbsync. What is changed here by hand is lost.\n"
 
-// firstCheckTime limits the wait for the first health check of a new owner.
-const firstCheckTime = 5 * time.Second
+const (
+	// firstCheckTime limits the wait for the first health check of a new route or owner.
+	firstCheckTime  = 5 * time.Second
+	firstCheckRetry = 250 * time.Millisecond
+)
 
 // liveMap is the map in the running process, as last read.
 type liveMap struct {
@@ -136,7 +140,7 @@ func mapIn(paths []string, dest string) string {
 }
 
 // awaitsFirstCheck reports whether a backend has no working server yet, but may have one in a moment.
-// A route that moves to a service which was just registered would lose requests until then.
+// Its route would answer 503 until then, in place of the former owner or of a shorter route.
 func awaitsFirstCheck(servers map[string]plan.Server) (awaits bool) {
 	for _, s := range servers {
 		if s.Up() && !s.InMaint() {
@@ -161,8 +165,16 @@ func (a *Adapter) planMap(out *adapter.Plan, seen reading) {
 		out.Commands = append(out.Commands, adapter.Command{Verb: "route", Text: c.String(), Detail: c})
 	}
 
+	var waiting []string // keys that are not added or moved yet
+	wait := func(key, until string) {
+		waiting = append(waiting, key)
+		out.Remains = append(out.Remains, "route "+key+" changes when "+until)
+		out.Again = firstCheckRetry
+	}
+
 	for _, key := range longestFirst(a.wantedMap) {
 		want := a.wantedMap[key]
+		wouldCatch := func(longer string) bool { return strings.HasPrefix(longer, key) && live.backends[longer] == "" }
 		have, exists := live.backends[key]
 		awaitsReload := seen.backends[want] != skip && seen.servers[want] == nil
 		switch {
@@ -170,11 +182,12 @@ func (a *Adapter) planMap(out *adapter.Plan, seen reading) {
 			// The route stays with its former owner until the reload.
 		case awaitsReload:
 			add("add map", key, a.cfg.HAProxy.RouteBackend)
+		case have != want && awaitsFirstCheck(seen.servers[want]):
+			wait(key, want+" has passed a health check")
+		case !exists && slices.ContainsFunc(waiting, wouldCatch):
+			wait(key, "the routes below it are added")
 		case !exists:
 			add("add map", key, want)
-		case have != want && awaitsFirstCheck(seen.servers[want]):
-			out.Remains = append(out.Remains, "route "+key+" moves when "+want+" has passed a health check")
-			out.Again = retryInterval
 		case have != want:
 			add("set map", key, want) // "add map" would duplicate the key
 		}

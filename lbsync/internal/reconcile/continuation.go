@@ -152,6 +152,7 @@ func (w *worker) takeOverPasses() {
 	w.failed = old.failed
 	w.instance = old.instance
 	w.appliedGens = old.appliedGens
+	w.bypasses = old.bypasses
 	w.changes = old.changes
 	w.schedule = old.schedule
 	if u, ok := w.Updater.(*apply.Updater); ok {
@@ -179,6 +180,12 @@ type announcer struct {
 // announce answers the agent until ctx ends. It keeps the connection of the loop that l continues if
 // the announcement is the same: while there is none, updates must wait.
 func (l *Loop) announce(ctx context.Context) {
+	// Without the table, the announcement would lack the routed services, and updates would skip their
+	// drains. So the agent keeps the one of the last run.
+	if l.cfg.Table.Lost {
+		return
+	}
+
 	request := l.announcement()
 	a := l.announcer
 	if a != nil && !reflect.DeepEqual(a.request, request) {

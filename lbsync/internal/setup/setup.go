@@ -318,6 +318,10 @@ func (r *run) steps() (steps []string) {
 // show prints the plan.
 func (r *run) show(steps []string) {
 	for _, c := range r.changes() {
+		if r.Routes && c.path == r.generated.path && c.next != nil { // its spare backends have thousands of lines
+			r.say("Write the backends to %s", c.path)
+			continue
+		}
 		r.say("%s", c.diff())
 	}
 	for _, note := range r.notes {
