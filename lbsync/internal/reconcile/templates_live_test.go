@@ -77,7 +77,9 @@ func (s *zonedSite) update(name string, during func()) {
 func (s *zonedSite) servedBy(want ...string) {
 	s.Helper()
 	var got []string
-	for range 10 {
+	// Beside other clients, round robin can give the same server to many requests in a row.
+	unseen := func(name string) bool { return !slices.Contains(got, name) }
+	for len(got) < 10 || (len(got) < 200 && slices.ContainsFunc(want, unseen)) {
 		status, body := fetch(s.Context(), s.lb.Addr, "/", "")
 		if status != http.StatusOK {
 			body = fmt.Sprint(status)
