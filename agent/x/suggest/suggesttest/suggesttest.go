@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
 )
 
@@ -23,12 +24,18 @@ type Program struct {
 	Parse func(args []string) error
 }
 
+// pattern compiles on first use. The test binary of gossip also stands for the program, whose
+// allocations before main are limited.
+func pattern(text string) func() *regexp.Regexp {
+	return sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(text) })
+}
+
 // references are the words before a command that a message only names, as a thing or a past event.
-var references = regexp.MustCompile("(?:not from|only|without|-force of|repeat your|repeat the|is for|" +
+var references = pattern("(?:not from|only|without|-force of|repeat your|repeat the|is for|" +
 	"PATH to|If|left with|because|rule of|After|-fail-on:|init` or|number, as) ['`]$")
 
 // helpTexts are the fields and functions that take a help text, which describes a command to all users.
-var helpTexts = regexp.MustCompile(`^(?i:help|synopsis|(markdown)?description)$|^(fs\.|p\.Gauge|p\.Counter|optional[A-Z])`)
+var helpTexts = pattern(`^(?i:help|synopsis|(markdown)?description)$|^(fs\.|p\.Gauge|p\.Counter|optional[A-Z])`)
 
 // Check fails the test if a call of suggest.Command is no valid command line of the program, or if a
 // message has one of its commands as plain text. repository is the path of the root folder.
@@ -79,7 +86,7 @@ func (c *checker) checkPath(path string, entry fs.DirEntry, err error) error {
 func (c *checker) checkNode(node ast.Node) bool {
 	switch n := node.(type) {
 	case *ast.KeyValueExpr:
-		return !helpTexts.MatchString(name(n.Key))
+		return !helpTexts().MatchString(name(n.Key))
 	case *ast.ValueSpec:
 		return name(n.Type) != "api.ProtocolError" // clients compare its text
 	case *ast.CallExpr:
@@ -94,7 +101,7 @@ func (c *checker) checkNode(node ast.Node) bool {
 				c.t.Errorf("%s: the command must start with a literal", c.fset.Position(n.Pos()))
 			}
 		}
-		return !helpTexts.MatchString(function)
+		return !helpTexts().MatchString(function)
 	case *ast.BasicLit:
 		c.checkText(n)
 	}
@@ -102,7 +109,7 @@ func (c *checker) checkNode(node ast.Node) bool {
 }
 
 // placeholder is an argument such as PORT. Tests replace it by a value that also fits a number.
-var placeholder = regexp.MustCompile(`^[A-Z]+$`)
+var placeholder = pattern(`^[A-Z]+$`)
 
 func (c *checker) parse(call *ast.CallExpr) {
 	var words []string
@@ -113,7 +120,7 @@ func (c *checker) parse(call *ast.CallExpr) {
 		}
 		for word := range strings.FieldsSeq(text) {
 			if word != "OPTIONS" {
-				words = append(words, placeholder.ReplaceAllString(word, "1"))
+				words = append(words, placeholder().ReplaceAllString(word, "1"))
 			}
 		}
 	}
@@ -136,20 +143,20 @@ func (c *checker) checkText(lit *ast.BasicLit) {
 	isPage := strings.HasPrefix(lit.Value, "`") && strings.Contains(text, "\n") // of help, or of a file
 	isFileComment := strings.HasPrefix(text, "#")
 	isOptionHelp := strings.HasPrefix(text, "`N`")
-	if isPage || isFileComment || isOptionHelp || notCommands.MatchString(text) {
+	if isPage || isFileComment || isOptionHelp || notCommands().MatchString(text) {
 		return
 	}
 
 	for _, match := range c.plain.FindAllStringSubmatchIndex(text, -1) {
 		start := max(match[2], match[4]) // of the group that has matched
-		if !references.MatchString(text[:start]) {
+		if !references().MatchString(text[:start]) {
 			c.t.Errorf("%s: build the command in %q with package suggest", c.fset.Position(lit.Pos()), text)
 		}
 	}
 }
 
 // notCommands are names, versions and prefixes of errors that begin like a command.
-var notCommands = regexp.MustCompile(`^gossip (backup$|keys$|keyring |agent($|[:,]| running)|%s[:\n]|%s %s,)`)
+var notCommands = pattern(`^gossip (backup$|keys$|keyring |agent($|[:,]| running)|%s[:\n]|%s %s,)`)
 
 // literal returns the value of a string literal, and otherwise "".
 func literal(e ast.Expr) string {
