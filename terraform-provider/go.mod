@@ -10,7 +10,7 @@ require (
 	github.com/hashicorp/terraform-plugin-go v0.31.0
 	github.com/hashicorp/terraform-plugin-log v0.11.0
 	github.com/hashicorp/terraform-plugin-testing v1.16.0
-	github.com/gossip/gossip/agent v0.0.0-20270108140750-cd384f4bd67d
+	github.com/gossip/gossip/agent v0.0.0-20270108144203-934beb5bbce3
 	golang.org/x/crypto v0.62.0
 )
 
