@@ -24,11 +24,8 @@ func TestBypassLeavesWeightsToAnInheritedAgentCheck(t *testing.T) {
 		{"default-server agent-check", "no-agent-check", true},
 	} {
 		backend := config.Backend{Name: "web", Service: "web", Options: tt.options}
-		a := &Adapter{
-			cfg:   config.Target{HAProxy: &config.HAProxy{Backends: []config.Backend{backend}}},
-			main:  mainFile{defaults: conf.Defaults(conf.Parse("defaults\n" + tt.defaults + "\n"))},
-			texts: map[string]backendText{},
-		}
+		a := newAdapter(config.Target{HAProxy: &config.HAProxy{Backends: []config.Backend{backend}}}, nil)
+		a.main.defaults = conf.Defaults(conf.Parse("defaults\n" + tt.defaults + "\n"))
 		if text := string(a.renderBackends(p)); strings.Contains(text, " weight 0") != tt.bypassed {
 			t.Errorf("with %q and %q, the file is\n%s", tt.defaults, tt.options, text)
 		}

@@ -16,11 +16,8 @@ func (a *Adapter) Successor(cfg config.Target) adapter.Adapter {
 // of its own backend, and servers on probation stay there.
 func (a *Adapter) Continue(earlier adapter.Adapter) {
 	old := earlier.(*Adapter)
-	own := *a
-	*a = *old
-	a.Adapter = own.Adapter
-	a.cfg = own.cfg
-	a.wantedMap = own.wantedMap
+	own := a.passState
+	a.passState = old.passState
 
 	// Forget the backends that the file has lost.
 	a.texts = own.texts
