@@ -342,7 +342,9 @@ func TestPageOfAnotherMember(t *testing.T) {
 		cfg.HTTPAddr, cfg.TokensFile, cfg.StartJoin = "127.0.0.1:0", web.tokensFile, []string{web.agent.GossipAddr()}
 	})}
 
+	// For a writer, n2 asks n1. A reader gets what n1 has published, which can arrive later.
 	const status = "500 Internal Server Error"
+	f.awaitText("/v1/health/service/mine", status)
 	for _, path := range []string{"why/n1", "attention", "checks?node=n1", "deploys?service=mine"} {
 		f.awaitText("/v1/gossip/"+path, status, secretFailingPage)
 		if got := f.http(f.reader, "GET", "/v1/gossip/"+path, "").text; !strings.Contains(got, status) || strings.Contains(got, secretFailingPage) {
