@@ -181,7 +181,9 @@ func addShop(hosts ...*host) {
 	for _, h := range hosts {
 		h.cli("service", "register", "-name=shop", "-port=19004", "-check-tcp=19004", "-interval=1s").ok(h.t)
 	}
+	// DNS also lists instances before their first check, if all are critical.
 	for _, h := range hosts {
+		hosts[0].await("service ls -all -filter=Status==passing shop", h.name)
 		hosts[0].await("resolve -short shop.service", h.ip)
 	}
 }
