@@ -379,17 +379,20 @@ func (w *Watcher) publish(next View, from origin, since time.Time) {
 	next.Datacenter = from.datacenter
 	next.Rev = w.view.Rev
 
-	unchanged := w.view.Connected &&
-		w.view.Node == from.node &&
-		sameConfidence(w.view.Confidence, next.Confidence) &&
-		slices.Equal(w.view.Suspects, next.Suspects) &&
-		slices.EqualFunc(w.view.Members, next.Members, sameMember)
-	if unchanged {
+	if w.view.Connected && sameContent(w.view, next) {
 		next.Members = w.view.Members // readers may compare pointers
 		w.view = next
 		return
 	}
 	w.replace(next)
+}
+
+// sameContent reports whether an agent has sent the same in both views.
+func sameContent(a, b View) bool {
+	if a.Node != b.Node || !sameConfidence(a.Confidence, b.Confidence) {
+		return false
+	}
+	return slices.Equal(a.Suspects, b.Suspects) && slices.EqualFunc(a.Members, b.Members, sameMember)
 }
 
 // sameConfidence reports whether the values are equal.
