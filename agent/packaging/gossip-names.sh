@@ -18,7 +18,7 @@ has_tag_service() {
 		[ "$name" != gossip ] || continue
 		if [ -z "$(timeout 5 gossip service ls -- "$name" 2>/dev/null)" ]; then
 			echo "gossip: warning: names end early at a shutdown, because the service $name is only a tag;" \
-				"define it with 'gossip service init'" >&2
+				"define it with 'sudo gossip service init'" >&2
 			return 0
 		fi
 	done

@@ -37,7 +37,7 @@ export function rollouts(params) {
   const notice = el('p.error', {role: 'alert'});
   const list = new List({
     key: r => r.id, row: rolloutRow,
-    empty: 'No deploys. To start one, run: gossip deploy SERVICE RELEASE. To change an entry in waves, edit it under Entries.',
+    empty: 'No deploys. To start one, run: sudo gossip deploy SERVICE RELEASE. To change an entry in waves, edit it under Entries.',
   });
   const update = restart => {
     if (!state.rollouts) return;
