@@ -179,7 +179,7 @@ func (f Findings) problems(table route.Table) (list []api.BalancerProblem) {
 			Level:  api.LevelWarn,
 			Code:   codeRouteWaits,
 			Text:   "no routes or services are added or removed: " + f.Waits,
-			Remedy: seeStatus,
+			Remedy: "if it lasts, run `" + suggest.Command("gossip doctor") + "` on that host",
 		})
 	}
 	for _, finding := range f.List {
