@@ -35,13 +35,13 @@ func (s *service) updateWithdrawals(view View, want desired.Result) {
 			i.Volatile = srv.Volatile()
 			i.listedIn = view.Connection
 		}
-		// A new connection is not trusted, because its list may be incomplete. That cannot explain
-		// why it has dropped an instance that it had.
-		dropped := !view.Connection.IsZero() && i.listedIn.Equal(view.Connection)
 
 		// An agent that has restarted without its data learns of a member before it has its instances.
 		i.wasUnknown = i.Ask == instance.Vanished || (i.wasUnknown && i.Ask == instance.Withdrew)
-		if (!trusted && !dropped) || i.wasUnknown || (i.Ask != instance.Withdrew && i.Ask != instance.Left) {
+		if i.wasUnknown || (i.Ask != instance.Withdrew && i.Ask != instance.Left) {
+			continue
+		}
+		if !trusted && !s.missingDespiteDistrust(view, i) {
 			continue
 		}
 
@@ -53,4 +53,13 @@ func (s *service) updateWithdrawals(view View, want desired.Result) {
 			i.withdrawal.mayBeEmpty = s.cfg.Guard.AllowEmpty
 		}
 	}
+}
+
+// missingDespiteDistrust reports whether an incomplete list cannot explain why a new connection lacks
+// an instance: that connection has listed it before, or lists another instance on its port.
+func (s *service) missingDespiteDistrust(view View, i *tracked) bool {
+	if view.Connection.IsZero() {
+		return false
+	}
+	return i.listedIn.Equal(view.Connection) || view.index.Reassigned(s.cfg.Spec, i.Server)
 }

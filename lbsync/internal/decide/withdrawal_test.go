@@ -26,6 +26,11 @@ var withdrawals = map[string]struct {
 		m.Registered[0].ID = "admin"
 		m.Registered[0].Name = "admin"
 	}},
+	"replaced on another port": {true, func(m *api.Member) {
+		m.Registered[0].ID = "admin"
+		m.Registered[0].Name = "admin"
+		m.Registered[0].Port++
+	}},
 	"external, and removed": {true, func(m *api.Member) {
 		*m = api.Member{Name: m.Name, Status: api.StatusLeft, External: true}
 	}},
@@ -273,6 +278,11 @@ func TestDeregistrationWhileTheConnectionSettles(t *testing.T) {
 		"after a restart of the agent":         {start, start.Add(sec), "deregistered", "a b"},
 		"an agent that has not joined":         {time.Time{}, time.Time{}, "deregistered", "a b"},
 		"only a tag has changed":               {start, start, "another tag of the instance", "a b"},
+
+		"its port was reused before the connection": {start, start.Add(sec), "another service has its port", "b"},
+		"the same, by an agent that has not joined": {start, time.Time{}, "another service has its port", "a b"},
+		"a tag has changed before the connection":   {start, start.Add(sec), "another tag of the instance", "a b"},
+		"the list has only another service's port":  {start, start.Add(sec), "replaced on another port", "a b"},
 	} {
 		d := decide.New(selectsBlue(), nil)
 		ready(d, blue("a b", 0, nil))

@@ -17,13 +17,10 @@ import (
 // It is also false for a server in another site. The agent drops such an instance in the same way
 // if only the link to that site has failed.
 func (x *Index) Deregistered(spec Spec, srv pool.Server) bool {
-	at, found := slices.BinarySearchFunc(x.members, srv.Member, func(m api.Member, name string) int {
-		return strings.Compare(m.Name, name)
-	})
-	if !found || srv.Site != "" {
+	m, found := x.localMember(srv)
+	if !found {
 		return false
 	}
-	m := x.members[at]
 	if m.Status != api.StatusAlive {
 		return m.External && m.Status == api.StatusLeft // its last service was removed
 	}
@@ -39,4 +36,25 @@ func (x *Index) Deregistered(spec Spec, srv pool.Server) bool {
 		samePort := spec.PortTag != "" || cmp.Or(i.Port, spec.Port) == srv.Port
 		return serverName(m, i) == srv.Name && samePort
 	})
+}
+
+// Reassigned reports whether the instance of an earlier server is deregistered, and another one
+// has its address and port. A list that is merely incomplete would lack both.
+func (x *Index) Reassigned(spec Spec, srv pool.Server) bool {
+	m, _ := x.localMember(srv)
+	hasItsPort := func(i service.Instance) bool {
+		return i.Port == srv.Port && (i.Address == "" || i.Address == srv.Addr.String())
+	}
+	return slices.ContainsFunc(m.Registered, hasItsPort) && x.Deregistered(spec, srv)
+}
+
+// localMember returns the member of a server in this site.
+func (x *Index) localMember(srv pool.Server) (api.Member, bool) {
+	at, found := slices.BinarySearchFunc(x.members, srv.Member, func(m api.Member, name string) int {
+		return strings.Compare(m.Name, name)
+	})
+	if !found || srv.Site != "" {
+		return api.Member{}, false
+	}
+	return x.members[at], true
 }
