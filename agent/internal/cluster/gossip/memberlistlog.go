@@ -26,6 +26,7 @@ func (g *Gossip) observe(e Evidence) {
 		g.starvation.watch()
 	case history.Suspect:
 		time.AfterFunc(loggedEarly, g.suspectsMayHaveChanged)
+		g.verifySuspicion(e.Member)
 	}
 	if g.cfg.Observe != nil {
 		g.cfg.Observe(e)

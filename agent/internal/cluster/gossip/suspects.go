@@ -1,6 +1,7 @@
 package gossip
 
 import (
+	"math/rand/v2"
 	"slices"
 	"time"
 )
@@ -37,6 +38,12 @@ func (g *Gossip) reportSuspects() {
 		// Spread a new suspicion before the next gossip tick, unless this agent is short of CPU time.
 		if len(suspects) > len(reported) && g.Slowdown() == 1 {
 			g.piggyback.wake()
+		}
+		for _, name := range suspects {
+			others, _ := g.peerList.size()
+			if !slices.Contains(reported, name) && rand.IntN(others+1) < suspicionVerifiers {
+				g.verifySuspicion(name)
+			}
 		}
 		reported = suspects
 		g.cfg.Suspects(suspects)

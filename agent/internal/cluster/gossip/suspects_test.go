@@ -91,3 +91,26 @@ func TestRefutationEndsTheSuspicion(t *testing.T) {
 		c.await("the refutation", 5*time.Second, -1, func(nd *node) bool { return len(r.suspects(nd)) == 0 })
 	})
 }
+
+// A host that stalls suspects a healthy one. That suspicion must not wait for the other host's stall.
+func TestStallsInTurnFailNoMember(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c, _ := startReportingCluster(t, 4)
+		defer c.stop()
+
+		const stall = 1200 * time.Millisecond
+		for n := range 60 {
+			c.isolate(n % 3)
+			time.Sleep(stall)
+			c.isolate(-1)
+			time.Sleep(stall + time.Duration(n%7)*10*time.Millisecond)
+		}
+
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		if len(c.gone) > 0 {
+			t.Errorf("%d failures: %v", len(c.gone), c.gone)
+		}
+	})
+}

@@ -3,6 +3,7 @@ package gossip
 import (
 	"math/rand/v2"
 	"net/netip"
+	"slices"
 	"sync"
 	"time"
 
@@ -24,6 +25,10 @@ import (
 // maxPatience limits the wait of a starved agent for a member whose host accepts connections. It
 // counts from the end of a mass start.
 const maxPatience = 30 * time.Second
+
+// suspicionVerifiers is how many members verify a suspicion on average, besides those that have raised
+// it. All members of a large cluster would flood a host that returns from a pause.
+const suspicionVerifiers = 8
 
 // askedPeers is the number of peers that are asked for refutations. One of them may be paused too.
 const askedPeers = 2
@@ -85,6 +90,29 @@ func (g *Gossip) verifyFailure(n state.Node, declaredHere bool, unrefuted func()
 		}
 		if unrefuted() && g.answers(n) {
 			g.awaitRefutation(unrefuted)
+		}
+	})
+}
+
+// verifySuspicion pings a member that this agent has suspected, for as long as that lasts. If the member
+// answers, it is asked for its refutation. It does not block.
+//
+// An agent that is cut off for a second suspects a healthy member, and uses up its messages about that
+// meanwhile. The member would never learn of the suspicion, and fail at its own next short pause.
+func (g *Gossip) verifySuspicion(member string) {
+	if g.piggyback.fanout == 0 { // profiles with Serf's timing
+		return
+	}
+
+	unrefuted := func() bool { return slices.Contains(g.list.Suspects(), member) }
+	g.spawn(func() {
+		// Within the pause, gossip usually brings the refutation.
+		for life.Sleep(g.running, g.ml.ProbeTimeout) == nil && unrefuted() && g.Slowdown() == 1 {
+			p, known := g.peerList.find(member)
+			addr, err := netip.ParseAddrPort(p.addr)
+			if known && err == nil && g.Ping(member, addr) && unrefuted() {
+				g.askForRefutations(member, p.addr)
+			}
 		}
 	})
 }
