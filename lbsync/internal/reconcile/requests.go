@@ -26,7 +26,7 @@ type recent struct {
 // their texts, so these have no measured numbers. The caller holds mu.
 func (l *Loop) requestProblems(w *worker, s config.Service) (list []api.BalancerProblem) {
 	r := w.recent[s.Name]
-	if r == nil {
+	if r == nil || !r.HasFailures() {
 		return nil
 	}
 

@@ -84,6 +84,11 @@ func (w *Window) Rate(now time.Time, server string) (perSecond, failed float64) 
 	return float64(sum.Total) / max(span, minSample).Seconds(), sum.Share()
 }
 
+// HasFailures reports whether any request has failed. Otherwise Judge and Degraded find nothing.
+func (w *Window) HasFailures() bool {
+	return slices.ContainsFunc(w.samples, func(s sample) bool { return s.all.Errors > 0 })
+}
+
 // Judge reports whether over half of all requests fail. If not, it returns the servers, sorted, on which
 // over 5% fail, and twice the share of the others.
 func (w *Window) Judge(now time.Time) (outage bool, servers []string) {

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 )
 
@@ -81,12 +82,7 @@ func parseTable(command, text string, split splitter, columns ...string) (iter.S
 		return nil, fmt.Errorf("%w: %s begins with %.40q", ErrFormat, command, first)
 	}
 
-	index := map[string]int{}
-	for i, name := range split(nil, strings.TrimSpace(names)) {
-		if _, ok := index[name]; !ok {
-			index[name] = i
-		}
-	}
+	index := columnIndex(command, strings.TrimSpace(names), split)
 	for _, name := range columns {
 		if _, ok := index[name]; !ok {
 			return nil, fmt.Errorf("%w: %s has no column %s", ErrFormat, command, name)
@@ -107,6 +103,30 @@ func parseTable(command, text string, split splitter, columns ...string) (iter.S
 		}
 	}
 	return rows, nil
+}
+
+// header is the first line of a table.
+type header struct {
+	text  string
+	index map[string]int // the first position of each name
+}
+
+// lastHeaders has the last header of each command, because the reply for each backend repeats it. That
+// of "show stat" has 200 columns.
+var lastHeaders sync.Map
+
+// columnIndex returns header.index for a text. The caller must not change it.
+func columnIndex(command, text string, split splitter) map[string]int {
+	if last, ok := lastHeaders.Load(command); ok && last.(header).text == text {
+		return last.(header).index
+	}
+
+	h := header{text: strings.Clone(text), index: map[string]int{}} // the clone frees the rest of the reply
+	for i, name := range slices.Backward(split(nil, h.text)) {
+		h.index[name] = i
+	}
+	lastHeaders.Store(command, h)
+	return h.index
 }
 
 type splitter func(fields []string, line string) []string
