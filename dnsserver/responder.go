@@ -50,6 +50,7 @@ type responder struct {
 	stats    *counters
 	fastPath *fastPath // tried first; nil in some tests
 
+	ownHost ownHostView
 	picker  picker
 	buffer  []byte       // of the last reply
 	pending pendingReply // see takePending
@@ -65,7 +66,8 @@ func (r *responder) respond(packet []byte, qc queryContext) []byte {
 		if r.buffer == nil {
 			r.buffer = make([]byte, fastReplySize)
 		}
-		if reply, ok := r.fastPath.respond(r.buffer, packet, r.source(), qc); ok {
+		z := r.ownHost.forClient(r.source(), qc.client)
+		if reply, ok := r.fastPath.respond(r.buffer, packet, z, qc); ok {
 			r.stats.latency.observe(time.Since(qc.now))
 			return reply
 		}
@@ -212,7 +214,7 @@ func (r *responder) query(req *request, rep *reply, qc queryContext) {
 		rep.fail(dns.RcodeServerFailure, dns.ExtendedErrorCodeNotReady, r.settings.NotReady)
 		return
 	}
-	r.answerFromZone(z, req, rep, qc)
+	r.answerFromZone(r.ownHost.forClient(z, qc.client), req, rep, qc)
 }
 
 func (r *responder) answerFromZone(z *zone.Zone, req *request, rep *reply, qc queryContext) {

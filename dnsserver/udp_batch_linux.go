@@ -188,7 +188,7 @@ func (b *batch) answer(n int) (replies int) {
 		client := b.client(i)
 		qc := queryContext{client: client, now: now, udpLimit: b.server.cfg.udpLimit(client)}
 		buf := b.replies[replies][:0:batchReplySize]
-		reply, ok := b.responder.fastPath.respond(buf, query, z, qc)
+		reply, ok := b.responder.fastPath.respond(buf, query, b.responder.ownHost.forClient(z, client), qc)
 		if ok {
 			fast++
 		} else {

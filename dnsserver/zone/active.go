@@ -20,6 +20,7 @@ func (z *Zone) lookupActive(in *Zone, rel []byte, t Type) (r Result, ok bool) {
 		c, _ := in.findTyped(parent)
 		n = c.name
 	}
+	n = z.preferNear(n, t)
 	g, isGroup := n.source.(*group)
 	if !isGroup || n.shape != shapeRFC2782 {
 		return r, false

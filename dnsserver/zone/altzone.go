@@ -67,6 +67,7 @@ func (z *Zone) lookupAlt(key []byte, t Type) Result {
 
 	// site is the zone of the datacenter that the name asks for, and n is what it has at that name.
 	site, n, exists := z.altName(alt, rel)
+	n = site.preferNear(n, t)
 	g, isGroup := n.source.(*group)
 	set := n.answer(t)
 	empty := n.hasNoMembers()

@@ -21,6 +21,7 @@ type group struct {
 	a, aaaa, srv, ptr, cname lazySet
 	activeSRV                lazySet // see active.go
 	alt                      atomic.Pointer[altSRV]
+	near                     atomic.Pointer[group] // see near.go
 }
 
 // edit fills the new group g with the members of old, which may be nil, and applies the changes. It

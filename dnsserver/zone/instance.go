@@ -16,6 +16,8 @@ type instance struct {
 	host           *Host
 	weight         uint32
 	port, priority uint16
+	nearMinimum    uint16 // 0 unless it is near and not excluded
+	near           bool
 	rank           rank
 	busy           bool    // it is usable, and Service.Busy
 	types          typeSet // of its records while it gets traffic
@@ -25,7 +27,7 @@ type instance struct {
 // whether it is in answers. An instance that drains or has an invalid address is excluded. old is the
 // previous version of the node, whose hosts are reused.
 func (n *node) newInstance(cfg *settings, s *Service, old *node) instance {
-	i := instance{service: s.Name, host: n.host, rank: rankExcluded, types: n.serviceTypes(s)}
+	i := instance{service: s.Name, host: n.host, near: n.near, rank: rankExcluded, types: n.serviceTypes(s)}
 	if s.Drain {
 		return i
 	}
@@ -50,6 +52,9 @@ func (n *node) newInstance(cfg *settings, s *Service, old *node) instance {
 		i.rank = rankFlapping
 	default:
 		i.rank = rankSteady
+	}
+	if n.near && i.rank != rankExcluded {
+		i.nearMinimum = s.NearMinimum
 	}
 	return i
 }

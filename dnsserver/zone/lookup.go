@@ -90,7 +90,7 @@ func (z *Zone) lookupStored(in *Zone, rel []byte, t Type) Result {
 
 // resultAt returns the result for a name that exists.
 func (z *Zone) resultAt(in *Zone, n Name, t Type) Result {
-	if set := n.answer(t); set != nil {
+	if set := z.preferNear(n, t).answer(t); set != nil {
 		return Result{Success, in, set}
 	}
 	return Result{z.withoutRecords(n, t), in, nil}

@@ -21,6 +21,8 @@ type Member struct {
 	Down bool
 	// Flapping sets Service.Flapping for all services of the member.
 	Flapping bool
+	// Near members are in the availability zone of the serving host. See Service.NearMinimum.
+	Near bool
 	// Stale members are shown with their last known data. Answers with them are marked as stale,
 	// with a TTL of at most MaxStaleTTL.
 	Stale bool
@@ -34,10 +36,13 @@ type Service struct {
 	Port    uint16 // 0: addresses only, no SRV record
 	// Weight is the weight among instances of the same priority; 0 means 1.
 	Weight   uint16
-	Priority uint16   // address records have only the lowest that can serve
-	Tags     []string // each is a name below that of the service, for at most 64 tags
-	Critical bool     // excluded from answers, except with KeepCritical
-	Drain    bool     // excluded from answers
+	Priority uint16 // address records have only the lowest that can serve
+	// NearMinimum is how many steady instances the Near members need, so that Zone.ForOwnHost answers
+	// with only their active ones. The highest value among these counts, and a 0 prevents it.
+	NearMinimum uint16
+	Tags        []string // each is a name below that of the service, for at most 64 tags
+	Critical    bool     // excluded from answers, except with KeepCritical
+	Drain       bool     // excluded from answers
 	// KeepCritical puts a critical instance into the answers that would otherwise be empty.
 	KeepCritical bool
 	// Late instances with KeepCritical also join the usable ones of their priority if they are at least as many,
@@ -56,7 +61,7 @@ func (s *Service) equal(o *Service) bool {
 	if s.Name != o.Name || s.Address != o.Address || s.Port != o.Port {
 		return false
 	}
-	if s.Weight != o.Weight || s.Share != o.Share || s.Priority != o.Priority {
+	if s.Weight != o.Weight || s.Share != o.Share || s.Priority != o.Priority || s.NearMinimum != o.NearMinimum {
 		return false
 	}
 	if s.Critical != o.Critical || s.KeepCritical != o.KeepCritical || s.Late != o.Late {

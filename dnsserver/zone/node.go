@@ -20,6 +20,7 @@ type node struct {
 	live           bool
 	down           bool
 	flapping       bool
+	near           bool
 	stale          bool
 	namesAreLabels bool // the name of each service is its label
 
@@ -69,6 +70,7 @@ func newNode(cfg *settings, m *Member, label string, old *node) *node {
 		live:       m.Live && !m.Down,
 		down:       m.Down,
 		flapping:   m.Flapping,
+		near:       m.Near,
 		stale:      m.Stale && !m.Down,
 		txt:        &RRset{Type: TypeTXT, TTL: ttl},
 	}
@@ -237,7 +239,8 @@ func (n *node) sameHost(m *Member) bool {
 	stale := m.Stale && !m.Down
 	sameStatus := n.live == live && n.down == m.Down && n.flapping == m.Flapping && n.stale == stale
 	sameAddrs := n.host.hasAddrs(a, aaaa) && addrTypes(n.addrs...) == addrTypes(m.Addrs...)
-	return sameStatus && sameAddrs && n.nameserver == m.Nameserver && maps.Equal(n.tags, m.Tags)
+	sameRole := n.nameserver == m.Nameserver && n.near == m.Near
+	return sameStatus && sameAddrs && sameRole && maps.Equal(n.tags, m.Tags)
 }
 
 func (n *node) hasKey(key string) bool {

@@ -37,9 +37,11 @@ func (c *counts) add(i instance, n int32) {
 type ranks struct {
 	first   counts // priority 0; most groups have no other
 	backups map[uint16]counts
+	// withNearMinimum counts the instances of all priorities that ask for the rule in near.go.
+	withNearMinimum int32
 }
 
-func (r *ranks) clone() ranks { return ranks{r.first, maps.Clone(r.backups)} }
+func (r *ranks) clone() ranks { return ranks{r.first, maps.Clone(r.backups), r.withNearMinimum} }
 
 // empty reports whether no instance gets traffic. If any is counted, the selection has at least one.
 func (r *ranks) empty() bool { return r.first == counts{} && len(r.backups) == 0 }
@@ -51,6 +53,9 @@ func (r *ranks) add(p *entry, n int32) {
 		return
 	}
 	for _, i := range p.instances {
+		if i.nearMinimum > 0 {
+			r.withNearMinimum += n
+		}
 		switch {
 		case i.rank == rankExcluded:
 			// It never gets traffic, so it is not counted.

@@ -19,6 +19,7 @@ func (z *Zone) Update(changes []Change) *Zone {
 		typed:          z.typed.edit(),
 		servers:        z.servers.edit(),
 		labelConflicts: z.labelConflicts,
+		nearGroups:     z.nearGroups,
 		services:       make(map[string]*Service),
 		groups:         make(map[string]*groupChanges),
 		pointers:       make(map[pointer]*groupChanges),
@@ -40,6 +41,7 @@ func (z *Zone) Update(changes []Change) *Zone {
 		labelConflicts: u.labelConflicts,
 		problems:       z.problems,
 		sites:          z.sites,
+		nearGroups:     u.nearGroups,
 	}
 	if u.renamed { // names may have changed, so the cached problems with names are outdated
 		next.problems = new(problemCache)
@@ -70,6 +72,7 @@ type update struct {
 	groups            map[string]*groupChanges  // by key
 	pointers          map[pointer]*groupChanges // the same for PTR records
 	services          map[string]*Service       // by name; see share
+	nearGroups        int                       // see Zone
 	changed           bool
 	renamed           bool // names of members or services may have changed
 }
@@ -237,6 +240,7 @@ func (n *node) relabelled(cfg *settings, label string) *node {
 		Live:       n.live,
 		Down:       n.down,
 		Flapping:   n.flapping,
+		Near:       n.near,
 		Stale:      n.stale,
 	}, label, n)
 	next.services = n.services
@@ -373,6 +377,7 @@ func (u *update) finishGroups() {
 		if changed := g.edit(before, changes.final()); !changed {
 			continue
 		}
+		u.countNearGroup(before, g)
 		u.setGroup(k, shapeService, g)
 
 		// The other forms begin with _SERVICE.

@@ -62,6 +62,8 @@ type Zone struct {
 	reverse        []*Zone            // by key of the origin
 	alt            []*Zone            // the zones with Consul's names
 	sites          *Sites             // nil without WithSites
+	nearGroups     int                // number of groups in which a near instance has a minimum
+	forOwnHost     bool               // see ForOwnHost
 }
 
 // origin is the name of a zone.

@@ -115,7 +115,7 @@ func (s *ServiceRun) planFromOptions(before *definition.Service, elsewhere []def
 			return p, errors.New("-smoke needs a service with -port; to add it, repeat all options of the service")
 		}
 		if o.Port == 0 && !o.Worker && o.HasDetails() {
-			return p, errors.New("-tag, -meta and -weight need a service with -port or -worker; " +
+			return p, errors.New("-tag, -meta, -weight and -prefer-zone need a service with -port or -worker; " +
 				"to add them, repeat all options of the service")
 		}
 		if o.Port == 0 && !o.Worker {

@@ -42,14 +42,20 @@ var seed = maphash.MakeSeed()
 // typeMultiplier spreads the bits of the query type over the hash: 2^64 divided by the golden ratio.
 const typeMultiplier = 0x9e3779b97f4a7c15
 
-// EnableCache turns the cache on. It takes 400 KB after minQueries. Use it for responders that live
-// as long as the server.
-func (r *Responder) EnableCache() { r.cache.enabled = true }
+// EnableCache turns the cache on. It takes 400 KB for each view of the zone that has had
+// minQueries. Use it for responders that live as long as the server.
+func (r *Responder) EnableCache() {
+	r.cache.enabled = true
+	r.ownHostCache.enabled = true
+}
 
 // lookup returns the record set for a question; nil if there are no records. It reports false if
 // the question needs the slow path.
 func (r *Responder) lookup(name []byte, qtype uint16, z *zone.Zone) (set *wireSet, outcome zone.Outcome, ok bool) {
 	cache := &r.cache
+	if z.IsForOwnHost() {
+		cache = &r.ownHostCache
+	}
 	if cache.entries == nil || len(name) > maxCachedName {
 		// The cache cannot be used for this query. Allocate it when there have been enough queries.
 		cache.queries++

@@ -91,7 +91,9 @@ type Responder struct {
 	cfg    Config
 	random rand.PCG
 	cache  answerCache
-	order  [maxRecords]uint16
+	// ownHostCache is for zone.Zone.ForOwnHost. Otherwise alternating clients would empty the cache.
+	ownHostCache answerCache
+	order        [maxRecords]uint16
 }
 
 // New returns a Responder without a cache, see EnableCache.

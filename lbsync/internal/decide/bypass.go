@@ -60,6 +60,7 @@ type priorityGroup struct {
 	silent    []string         // those of suspected whose ports do not answer
 	serving   int              // servers that are not silent, and can take more clients
 	peers     []netip.AddrPort // of some serving ones that are not suspected
+	otherZone bool             // they are backups only because of their zone
 }
 
 // followSuspects updates the suspected and the bypassed servers, after the moves of a step are made.
@@ -105,6 +106,7 @@ func (s *service) priorityGroups(view View, want desired.Result, earlier []strin
 			groups = append(groups, priorityGroup{})
 		}
 		group := &groups[i.Server.Level]
+		group.otherZone = group.otherZone || i.Server.OtherZone
 
 		failedSince := i.Ask == instance.Failed && slices.Contains(earlier, name)
 		suspected := view.suspects(i.Server.Member) || failedSince
@@ -123,5 +125,20 @@ func (s *service) priorityGroups(view View, want desired.Result, earlier []strin
 			}
 		}
 	}
+
+	if len(groups) > 1 && groups[1].otherZone {
+		groups[0].fallBackOn(groups[1])
+	}
 	return groups
+}
+
+// fallBackOn lets the servers of other zones stand in for those of the own zone. They are no real
+// backups: the cluster would send them the traffic, too, a few seconds later.
+func (g *priorityGroup) fallBackOn(others priorityGroup) {
+	if g.serving == 0 {
+		g.serving = others.serving
+	}
+	if len(g.peers) == 0 {
+		g.peers = others.peers
+	}
 }

@@ -180,6 +180,10 @@ type Result struct {
 	Unfit map[string]instance.Ask
 	// Replaced are the servers of failed members whose address another member has taken.
 	Replaced []string
+
+	// For PreferZone: whether a local instance has a zone minimum, and those of failed members that do.
+	hasZoneMinimum bool
+	down           []service.Decision
 }
 
 // Server finds a server by name.
@@ -237,7 +241,11 @@ func (x *Index) evaluate(spec Spec, candidates []*api.Member) Result {
 			if lostAddress {
 				continue
 			}
-			if state, _ := service.Classify(m.Node(), i); state == service.StateDown {
+			state, _ := service.Classify(m.Node(), i)
+			if m.Site == "" {
+				res.noteZoneMinimum(m.Node(), i, state)
+			}
+			if state == service.StateDown {
 				continue
 			}
 

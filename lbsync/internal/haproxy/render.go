@@ -171,7 +171,7 @@ func writeServer(b *bytes.Buffer, be config.Backend, withCookie bool, name strin
 	if withCookie {
 		b.WriteString(" cookie " + name)
 	}
-	if s.Backup {
+	if s.Backup || s.OtherZone {
 		b.WriteString(" backup")
 	}
 	if s.Critical { // with only weight 0, cookies and stick tables would still lead to it

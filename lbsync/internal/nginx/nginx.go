@@ -26,7 +26,8 @@ func Render(upstreams []config.Upstream, pools adapter.Pools) []byte {
 
 		// nginx requires at least one server that is not a backup. If only backups can take
 		// requests, they are written as ordinary servers.
-		onlyBackups := !slices.ContainsFunc(set.Servers, func(s pool.Server) bool { return !s.Backup && !s.Draining() })
+		ordinary := func(s pool.Server) bool { return !s.Backup && !s.Draining() && !set.Bypasses(s.Name) }
+		onlyBackups := !slices.ContainsFunc(set.Servers, ordinary)
 		for _, s := range set.Servers {
 			fmt.Fprintf(&b, "    server %s weight=%d", s.HostPort(), s.Weight)
 			if up.Options != "" {

@@ -59,8 +59,11 @@ type Server struct {
 	Backup bool `json:"backup,omitempty"`
 	// Level is 0 for the servers used first, 1 for the first backups, and so on. Only one level
 	// gets traffic at a time.
-	Level int   `json:"level,omitempty"`
-	State State `json:"state"`
+	Level int `json:"level,omitempty"`
+	// OtherZone means that it has the best priority, but the load balancer prefers its own zone. It is a
+	// Backup while that zone suffices. In HAProxy, it also stays one while the zone's instance is out.
+	OtherZone bool  `json:"other_zone,omitempty"`
+	State     State `json:"state"`
 	// Critical means that it is Draining because a check fails. Even clients with a cookie must go
 	// to other servers.
 	Critical bool `json:"critical,omitempty"`
@@ -94,7 +97,7 @@ func (s Server) Draining() bool { return s.State == Draining }
 func (s Server) Equal(o Server) bool {
 	sameName := s.Name == o.Name && s.Member == o.Member && s.Site == o.Site && s.DNSLabel == o.DNSLabel
 	samePlace := s.ID == o.ID && s.Slot == o.Slot && s.Addr == o.Addr && s.Port == o.Port
-	sameShare := s.Weight == o.Weight && s.Backup == o.Backup && s.Level == o.Level
+	sameShare := s.Weight == o.Weight && s.Backup == o.Backup && s.Level == o.Level && s.OtherZone == o.OtherZone
 	sameState := s.State == o.State && s.Critical == o.Critical
 	if !sameName || !samePlace || !sameShare || !sameState {
 		return false

@@ -6,6 +6,7 @@ import (
 	"strconv"
 
 	"github.com/gossip/gossip/agent/internal/cli"
+	"github.com/gossip/gossip/agent/service"
 )
 
 // details are the options with which clients and load balancers tell instances apart.
@@ -15,7 +16,7 @@ type details struct {
 	weight int // 0 if the flag is not given
 }
 
-// detailFlags defines -tag, -meta and -weight.
+// detailFlags defines -tag, -meta, -weight and -prefer-zone, which sets a key of the meta.
 func detailFlags(fs *flag.FlagSet) *details {
 	d := &details{meta: cli.TagMap{}}
 	fs.Var(&d.tags, "tag", "`TAG`: tag of the instance; may be repeated")
@@ -27,6 +28,14 @@ func detailFlags(fs *flag.FlagSet) *details {
 				return errors.New("want a number from 1 to 65535")
 			}
 			d.weight = int(n)
+			return nil
+		})
+	fs.Func("prefer-zone", "`N`: keep callers in their own zone while it has this many healthy instances (default: use all zones)",
+		func(text string) error {
+			if _, err := service.ParseZoneMinimum(text); err != nil {
+				return errors.New("want a number from 1 to 65535")
+			}
+			d.meta[service.MetaPreferZone] = text
 			return nil
 		})
 	return d

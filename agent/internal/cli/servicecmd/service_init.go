@@ -38,8 +38,8 @@ DNS and the load balancers list it while the check passes. Running the command a
 With -check https://NAME/PATH, the check still asks this instance in plain HTTP. It sends the name and
 the scheme in headers, as the load balancer does.
 
-The options replace those of an earlier run, so repeat each -tag, -meta and -weight that should stay.
-To give the service further checks, define it in a file instead.
+The options replace those of an earlier run, so repeat each -tag, -meta, -weight and -prefer-zone
+that should stay. To give the service further checks, define it in a file instead.
 
 The rest is for deploys. With -compose or -run, 'gossip deploy' can install the releases of the service
 on this host. For a service that is defined in a file, leave out -port and -check.
@@ -58,7 +58,7 @@ key to a service that is set up, use only its name and -key-file.
 If the cluster has a release, the command installs it. An instance that gets traffic is drained for
 that, and hosts take turns.`,
 		Options: cli.OptionsFirst(
-			[]string{"port", "check", "tag", "meta", "weight", "remove", "dry-run", "no-start", "config-dir", "format"},
+			[]string{"port", "check", "tag", "meta", "weight", "prefer-zone", "remove", "dry-run", "no-start", "config-dir", "format"},
 			"Options for deploys"),
 		Setup: func(c *cli.Env, fs *flag.FlagSet) cli.Action {
 			var o serviceinit.Options
@@ -172,15 +172,17 @@ func checkServiceInitOptions(o serviceinit.Options, port uint, keyFile string, m
 	hasPortOrCheck := port != 0 || o.Check != ""
 	hasUnitOrProgram := len(o.Units) > 0 || o.Program != ""
 	setsInstaller := o.Compose != "" || o.Dir != "" || hasUnitOrProgram
-	describesService := hasPortOrCheck || len(o.Smoke) > 0 || o.Worker || o.HasDetails() || setsInstaller
+	describesRequests := hasPortOrCheck || len(o.Smoke) > 0
+	describesService := describesRequests || o.Worker || o.HasDetails()
 	changesKeys := o.RemoveKey != "" || keyFile != ""
+	concernsDeploys := setsInstaller || changesKeys || o.Reinstall
 
 	switch {
 	case port > math.MaxUint16:
 		return cli.Usagef("-port must be from 1 to 65535")
 	case o.Compose != "" && o.Program != "":
 		return cli.Usagef("-compose and -run exclude each other")
-	case o.Remove && (describesService || changesKeys || o.Reinstall):
+	case o.Remove && (describesService || concernsDeploys):
 		return cli.Usagef("-remove takes only the name of the service")
 	case len(o.Units) > 0 && o.Program == "" && o.Dir == "":
 		return cli.Usagef("-unit needs -run or -dir")
@@ -196,6 +198,8 @@ func checkServiceInitOptions(o serviceinit.Options, port uint, keyFile string, m
 		return cli.Usagef("a worker has no pages; leave out -worker or -smoke")
 	case o.Worker && o.Weight != 0:
 		return cli.Usagef("a worker gets no traffic; leave out -worker or -weight")
+	case o.Worker && o.Meta[service.MetaPreferZone] != "":
+		return cli.Usagef("a worker gets no traffic; leave out -worker or -prefer-zone")
 	case o.Reinstall && o.NoStart:
 		return cli.Usagef("-reinstall needs a running agent, so it does not work with -no-start")
 	case o.Timeout <= 0 || minHealthy < 0:

@@ -25,6 +25,7 @@ type serviceReport struct {
 	Service   string                   `json:"service"`
 	Distrust  string                   `json:"distrust,omitempty"` // why the list may be wrong
 	Failover  *api.Failover            `json:"failover,omitempty"` // nil while the clients stay in this site
+	Zone      *zoneReport              `json:"zone,omitempty"`     // nil unless the service prefers zones
 	Instances []describe.MemberService `json:"instances"`
 	Warnings  []string                 `json:"warnings,omitempty"` // about addresses and load balancers
 	// InvalidTags describes the tags of live members that fail to publish the service.
@@ -43,6 +44,9 @@ func explainService(ctx context.Context, cl *client.Client, name string) (servic
 	r.InvalidTags = invalidTags(members, name)
 	if err == nil {
 		r.Failover, err = activeFailover(ctx, cl, name)
+	}
+	if err == nil {
+		r.Zone, err = explainZone(ctx, cl, members, r.Instances)
 	}
 	if err == nil {
 		r.Warnings, err = addressWarnings(ctx, cl, members, name)
@@ -68,6 +72,7 @@ func (r serviceReport) text(st output.Style) string {
 	if f := r.Failover; f != nil {
 		note = fmt.Sprintf("Failover sends its clients to the site %s: %s.\n", output.Clean(f.Site), describe.HealthyCounts(*f))
 	}
+	note += r.Zone.text()
 	for _, warning := range r.Warnings {
 		note += "Warning: " + output.Clean(warning) + ".\n"
 	}

@@ -72,6 +72,7 @@ func convertInstance(n service.Node, i service.Instance) zone.Service {
 		Port:         i.Port,
 		Share:        i.Share(),
 		Priority:     i.Priority,
+		NearMinimum:  i.ZoneMinimum(),
 		Tags:         i.Tags,
 		Critical:     state == service.StateCritical,
 		KeepCritical: i.KeepCritical,
@@ -98,6 +99,7 @@ func isPort(text string) bool {
 type follower struct {
 	log      hclog.Logger
 	last     view.Snapshot
+	ownZone  string              // the availability zone of this host in last
 	badTags  map[string]string   // the last logged error about the tags of each member
 	problems map[string]struct{} // the texts of the problems that are already logged
 }
@@ -108,18 +110,29 @@ func stale(c view.Confidence) bool {
 	return c.Stale || agentIsolated
 }
 
+// ownZone returns the availability zone of this host. It is "" for the snapshot of another site, which
+// has no local member.
+func ownZone(snap *view.Snapshot) string {
+	if m, ok := snap.Member(snap.Local); ok {
+		return m.Tags[service.TagZone]
+	}
+	return ""
+}
+
 // touched returns the names of the nodes that differ since the last call.
 func (f *follower) touched(snap *view.Snapshot) []string {
 	touched := snap.Marks.Changed(f.last.Marks)
 	for was, is := range view.Changes(f.last.Nodes(), snap.Nodes()) {
 		touched = append(touched, cmp.Or(is, was).Name)
 	}
-	if stale(snap.Confidence) != stale(f.last.Confidence) {
+	own := ownZone(snap)
+	if stale(snap.Confidence) != stale(f.last.Confidence) || own != f.ownZone {
 		for _, m := range snap.Nodes() {
 			touched = append(touched, m.Name)
 		}
 	}
 	f.last = *snap
+	f.ownZone = own
 	slices.Sort(touched)
 	return slices.Compact(touched)
 }
@@ -150,8 +163,9 @@ func (f *follower) zoneMember(snap *view.Snapshot, name string) *zone.Member {
 	}
 
 	converted, err := Convert(m, snap.Marks.Of(name))
-	if converted != nil && stale(snap.Confidence) {
-		converted.Stale = true
+	if converted != nil {
+		converted.Stale = converted.Stale || stale(snap.Confidence)
+		converted.Near = service.Node{Tags: m.Tags}.InZone(f.ownZone)
 	}
 	if err == nil {
 		delete(f.badTags, m.Name)

@@ -136,14 +136,15 @@ func haproxySections(v values, resolvers, heading string) string {
 `)
 	fmt.Fprintf(&b, "  # HAProxy uses at most %d servers. allow-dup-ip allows several instances on one host.\n", haproxySlots)
 	// The first template ignores no error, which is safe because the second one has the same servers.
-	// They also serve if the agent is too old to know the first name.
+	// They also serve if the agent is too old to know the first name. The second name is that of
+	// DNS-SD, which lists all zones even for a service that prefers the own one.
 	options := "resolvers " + resolvers + " resolve-prefer ipv4 resolve-opts allow-dup-ip init-addr none check"
 	fmt.Fprintf(&b, "  # These instances get the traffic. One that takes no connection is out until it passes a check.\n"+
 		"  server-template %[1]s %[2]d _active._%[1]s._tcp.service.%[3]s %[4]s "+
 		"observe layer4 error-limit 1 on-error mark-down fastinter 200ms downinter 500ms rise 1\n",
 		v.Service, haproxySlots, v.name, options)
 	fmt.Fprintf(&b, "  # If all of them are out, HAProxy tries every instance, also the backups.\n  option allbackups\n"+
-		"  server-template %[1]s-any %[2]d _%[1]s._tcp.service.%[3]s %[4]s backup\n",
+		"  server-template %[1]s-any %[2]d _%[1]s._tcp.%[3]s %[4]s backup\n",
 		v.Service, haproxySlots, v.name, options)
 	return b.String()
 }

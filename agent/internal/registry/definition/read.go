@@ -42,7 +42,7 @@ func ServiceFromObject(object map[string]any, strict bool) (Service, error) {
 		_, given := r.names["keepcritical"]
 		s.KeepNever = given && s.KeepCritical == 0
 		s.Complete()
-		err = r.locate(s.Validate())
+		err = r.locate(firstError(s.Validate(), s.validateZoneMinimum()))
 	}
 	if err != nil {
 		return Service{}, withName("service", object, err)
