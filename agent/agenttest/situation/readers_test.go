@@ -77,14 +77,23 @@ func (r *readers) check(s situation.Situation) {
 		if err != nil {
 			r.t.Fatal(err)
 		}
+		if converted != nil {
+			converted.Near = m.Node(mark).InZone(s.Zone())
+		}
 		members, marks[m.Name] = append(members, m), mark
 		changes = append(changes, zone.Change{Name: m.Name, Member: converted})
 	}
 	r.assessment = view.Assessment{Confidence: view.Confidence{Confidence: s.Confidence}, Marks: view.NewMarks(marks)}
 	r.store.Publish(members)
 	r.zone = r.zone.Update(changes)
-	r.checkA()
-	r.checkSRV()
+	active, backups := s.With(service.TrafficActive), s.With(service.TrafficBackup)
+	r.checkA(r.zone, active)
+	r.checkSRV(r.zone, active, backups)
+	if s.PrefersZone {
+		backups = nil
+	}
+	r.checkA(r.zone.ForOwnHost(), s.ForOwnHost())
+	r.checkSRV(r.zone.ForOwnHost(), s.ForOwnHost(), backups)
 	r.checkConsul()
 	if s.Tag == "" {
 		r.checkPage()
@@ -109,20 +118,20 @@ func endpoint(host string, port uint16) string {
 	return net.JoinHostPort(host, strconv.Itoa(int(port)))
 }
 
-func (r *readers) lookup(t zone.Type) *zone.RRset {
+func (r *readers) lookup(z *zone.Zone, t zone.Type) *zone.RRset {
 	name, err := zone.ParseName(strings.TrimPrefix(r.Tag+".web.service.gossip", "."))
 	if err != nil {
 		r.t.Fatal(err)
 	}
-	return cmp.Or(r.zone.Lookup(name, t).Answer, &zone.RRset{})
+	return cmp.Or(z.Lookup(name, t).Answer, &zone.RRset{})
 }
 
-func (r *readers) checkA() {
+func (r *readers) checkA(z *zone.Zone, active []situation.Want) {
 	got, want := map[netip.Addr]bool{}, map[netip.Addr]bool{}
-	for _, a := range r.lookup(zone.TypeA).Addrs {
+	for _, a := range r.lookup(z, zone.TypeA).Addrs {
 		got[a] = true
 	}
-	for _, w := range r.With(service.TrafficActive) {
+	for _, w := range active {
 		want[w.Addr.Addr()] = true
 	}
 	if !maps.Equal(got, want) {
@@ -130,8 +139,8 @@ func (r *readers) checkA() {
 	}
 }
 
-func (r *readers) checkSRV() {
-	records, active, backup := r.lookup(zone.TypeSRV).SRV, map[string]int{}, map[string]int{}
+func (r *readers) checkSRV(z *zone.Zone, wantActive, wantBackups []situation.Want) {
+	records, active, backup := r.lookup(z, zone.TypeSRV).SRV, map[string]int{}, map[string]int{}
 	for _, rr := range records {
 		host := strings.TrimSuffix(rr.Target.Name, ".")
 		if rr.Target.A.Len() > 0 {
@@ -143,8 +152,8 @@ func (r *readers) checkSRV() {
 			backup[endpoint(host, rr.Port)] = int(rr.Weight)
 		}
 	}
-	r.compare("SRV", active, r.With(service.TrafficActive))
-	r.compare("backups in SRV", backup, r.With(service.TrafficBackup))
+	r.compare("SRV", active, wantActive)
+	r.compare("backups in SRV", backup, wantBackups)
 }
 
 func (r *readers) get(h http.Handler, path string) []byte {
@@ -252,10 +261,13 @@ func TestReadersAfterRandomChanges(t *testing.T) {
 			members[i] = randomMember(rnd, i)
 			s := situation.Situation{Name: fmt.Sprint(size, " members, step ", step), Members: members, Confidence: api.Confidence{Synced: true}}
 			s.Tag = []string{"", "v1"}[rnd.IntN(2)]
-			for _, d := range service.Select(api.Candidates(members, service.Selector{Tags: strings.Fields(s.Tag)})) {
+			decisions := service.Select(api.Candidates(members, service.Selector{Tags: strings.Fields(s.Tag)}))
+			s.PrefersZone = service.CountZone(decisions, s.Zone()).Suffices()
+			for _, d := range decisions {
 				s.Want = append(s.Want, situation.Want{
 					Node: d.Node.Name, ID: d.Instance.ID, Addr: netip.MustParseAddrPort(d.Node.Tags["ip"] + ":80"),
 					State: d.State, Traffic: d.Traffic, Share: int(d.Instance.Share()),
+					OtherZone: s.PrefersZone && !d.Node.InZone(s.Zone()),
 				})
 			}
 			if r.check(s); t.Failed() {
@@ -271,13 +283,14 @@ func randomMember(rnd *rand.Rand, i int) api.Member {
 	ip := fmt.Sprint("10.0.0.", i+1)
 	m := pick(rnd, api.Member{}, api.Member{}, api.Member{Damped: true},
 		api.Member{Status: api.StatusFailed}, api.Member{Status: api.StatusFailed, Held: true})
-	m.Name, m.Addr, m.Tags = fmt.Sprintf("n%02d", i), net.ParseIP(ip), map[string]string{"ip": ip}
+	m.Name, m.Addr, m.Tags = fmt.Sprintf("n%02d", i), net.ParseIP(ip), map[string]string{"ip": ip, service.TagZone: pick(rnd, "a", "b")}
 	m.Status, m.DelegateMax = cmp.Or(m.Status, api.StatusAlive), view.GossipVersion
 	m.Registered = []service.Instance{{
 		ID: "web", Name: "web", Port: 80, Tags: []string{pick(rnd, "v1", "v2")},
 		Weight: pick[uint16](rnd, 0, 50, 100, 100, 200), Priority: pick[uint16](rnd, 0, 0, 1, math.MaxUint16),
 		Status:   pick(rnd, service.Passing, service.Passing, service.Critical),
 		Flapping: rnd.IntN(3) == 0, KeepCritical: rnd.IntN(2) == 0,
+		Meta: map[string]string{service.MetaPreferZone: pick(rnd, "1", "1", "1", "1", "2", "")},
 	}}
 	return m
 }

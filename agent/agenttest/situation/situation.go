@@ -25,6 +25,8 @@ type Situation struct {
 	Confidence api.Confidence
 	// Tag is the tag of instances that the client asks for, or "".
 	Tag string
+	// PrefersZone means that the callers on n1 use only the active instances of their own zone.
+	PrefersZone bool
 	// Want has each instance that the client asks for, sorted by member and ID.
 	Want []Want
 }
@@ -37,6 +39,16 @@ type Want struct {
 	State    service.State
 	Traffic  service.Traffic
 	Share    int // relative to the other instances that are active or backups
+	// OtherZone means that it is active, but that the callers on n1 stay in their own zone.
+	OtherZone bool
+}
+
+// Zone returns the zone of n1, or "".
+func (s Situation) Zone() string { return s.Members[0].Tags[service.TagZone] }
+
+// ForOwnHost returns the active instances that DNS and load balancers use for the callers on n1.
+func (s Situation) ForOwnHost() []Want {
+	return slices.DeleteFunc(s.With(service.TrafficActive), func(w Want) bool { return w.OtherZone })
 }
 
 // With returns the instances with one of the kinds of traffic.
@@ -48,13 +60,15 @@ const port = 8080
 
 // row is an instance in the table. A row without a state does not match the tag of the client.
 type row struct {
-	node     byte             // the number of the member, from 1
-	member   api.Member       // status and marks; alive by default
-	tag      string           // the value of svc:web, in place of a registration
-	instance service.Instance // passing by default
-	state    service.State
-	traffic  service.Traffic
-	share    int // 1 by default
+	node      byte             // the number of the member, from 1
+	member    api.Member       // status and marks; alive by default
+	zone      string           // of the member
+	tag       string           // the value of svc:web, in place of a registration
+	instance  service.Instance // passing by default
+	state     service.State
+	traffic   service.Traffic
+	share     int // 1 by default
+	otherZone bool
 }
 
 // build makes a situation with one instance for each row. The rows must be sorted by node, without
@@ -76,6 +90,8 @@ func build(name string, rows ...row) Situation {
 		// Requests go to the resolved host name, or else to the instance's address, or else to the
 		// member's address.
 		w := Want{Node: m.Name, ID: instance.ID, State: r.state, Traffic: r.traffic, Share: max(r.share, 1)}
+		w.OtherZone = r.otherZone
+		s.PrefersZone = s.PrefersZone || r.otherZone
 		ip := cmp.Or(instance.Address, m.Addr.String())
 		if len(instance.Resolved) > 0 {
 			w.Host = instance.Address
@@ -96,6 +112,9 @@ func (r row) newMember() api.Member {
 	m.Port = 7946
 	m.Status = cmp.Or(m.Status, api.StatusAlive)
 	m.Tags = map[string]string{}
+	if r.zone != "" {
+		m.Tags[service.TagZone] = r.zone
+	}
 	m.DelegateMin = 2
 	m.DelegateCur = 5
 	m.DelegateMax = 6

@@ -8,7 +8,9 @@ import (
 )
 
 // All returns the situations. The caller may modify them.
-func All() []Situation { return slices.Concat(checks(), shares(), damping(), members(), addresses()) }
+func All() []Situation {
+	return slices.Concat(checks(), shares(), damping(), members(), addresses(), zones())
+}
 
 const (
 	active = service.TrafficActive

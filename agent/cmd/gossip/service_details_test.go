@@ -32,16 +32,20 @@ func TestOptionsForTagsMetaAndWeight(t *testing.T) {
 	}
 	setUp := "service init web -no-start -dry-run -config-dir " + t.TempDir() + " -unit-dir " + t.TempDir()
 	for line, want := range map[string]string{
-		setUp + " -port 80 -tag a -tag b":         `tags = ["a", "b"]`,
-		setUp + " -port 80 -meta team=shop":       `"team" = "shop"`,
-		setUp + " -port 80 -weight 5":             "passing = 5",
-		setUp + " -port 80 -weight 0":             "from 1 to 65535",
-		setUp + " -port 80 -tag=":                 "-tag is empty",
-		setUp + " -remove -tag a":                 "-remove takes only the name",
-		setUp + " -worker -weight 5":              "leave out -worker or -weight",
-		"service register -name a -weight 65536":  "from 1 to 65535",
-		"service register -name a -meta team":     "want KEY=VALUE",
-		"service register -meta team=shop a.json": "either in one file or with options",
+		setUp + " -port 80 -tag a -tag b":                `tags = ["a", "b"]`,
+		setUp + " -port 80 -meta team=shop":              `"team" = "shop"`,
+		setUp + " -port 80 -weight 5":                    "passing = 5",
+		setUp + " -port 80 -weight 0":                    "from 1 to 65535",
+		setUp + " -port 80 -tag=":                        "-tag is empty",
+		setUp + " -remove -tag a":                        "-remove takes only the name",
+		setUp + " -port 80 -prefer-zone 2":               `"gossip-prefer-zone" = "2"`,
+		setUp + " -port 80 -prefer-zone 0":               "from 1 to 65535",
+		setUp + " -port 80 -meta gossip-prefer-zone=yes": `"yes" is not a number of instances`,
+		setUp + " -worker -prefer-zone 1":                "leave out -worker or -prefer-zone",
+		setUp + " -worker -weight 5":                     "leave out -worker or -weight",
+		"service register -name a -weight 65536":         "from 1 to 65535",
+		"service register -name a -meta team":            "want KEY=VALUE",
+		"service register -meta team=shop a.json":        "either in one file or with options",
 	} {
 		if _, out := runInProcess(t, nil, strings.Fields(line)...); !strings.Contains(out, want) {
 			t.Errorf("%s: got %q, want %q", line, out, want)

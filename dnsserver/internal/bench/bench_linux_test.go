@@ -44,7 +44,7 @@ func TestMain(m *testing.M) {
 		return
 	}
 	flag.StringVar(&flags.peers, "peers", "", "servers to compare with: nsd, knot, bind, coredns, separated by commas")
-	flag.StringVar(&flags.mixes, "mix", "A,service,SRV,NXDOMAIN,down", "kinds of queries, separated by commas")
+	flag.StringVar(&flags.mixes, "mix", "A,service,zone,SRV,NXDOMAIN,down", "kinds of queries, separated by commas")
 	flag.IntVar(&flags.rounds, "rounds", 5, "number of bursts for each server")
 	flag.DurationVar(&flags.burst, "burst", 1200*time.Millisecond, "length of a burst")
 	flag.IntVar(&flags.rate, "rate", 0, "queries per second; 0 means as many as the server answers")

@@ -30,8 +30,8 @@ func self() server {
 	return server{
 		name: selfName,
 		path: "/proc/self/exe",
-		command: func(_, _ string, port, _ int, _ *mix) ([]string, error) {
-			return []string{"serve", "-addr", fmt.Sprintf("127.0.0.1:%d", port)}, nil
+		command: func(_, _ string, port, _ int, m *mix) ([]string, error) {
+			return []string{"serve", "-mix", m.name, "-addr", fmt.Sprintf("127.0.0.1:%d", port)}, nil
 		},
 	}
 }

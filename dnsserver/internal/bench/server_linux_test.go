@@ -16,6 +16,7 @@ import (
 func serve(args []string) error {
 	flags := flag.NewFlagSet("serve", flag.ContinueOnError)
 	addr := flags.String("addr", "", "where to listen")
+	mixName := flags.String("mix", "", "the kind of queries that will come")
 	if err := flags.Parse(args); err != nil {
 		return err
 	}
@@ -25,7 +26,11 @@ func serve(args []string) error {
 	if err != nil {
 		return err
 	}
-	z = z.Update(members())
+	changes := members()
+	if *mixName == ownZoneMix {
+		changes = inThreeZones(changes)
+	}
+	z = z.Update(changes)
 	s, err := dnsserver.New(dnsserver.Config{Addr: *addr, Source: func() *zone.Zone { return z }})
 	if err != nil {
 		return err

@@ -56,6 +56,27 @@ func writeZone(dir string) error {
 
 const zoneFile = "gossip.zone"
 
+// ownZoneMix has the questions and answers of the mix "service". But in this server, each service has
+// two further availability zones, which the answers leave out.
+const ownZoneMix = "zone"
+
+// inThreeZones makes the members near, and adds two members that are not for each of them.
+func inThreeZones(members []zone.Change) (all []zone.Change) {
+	for i, c := range members {
+		for k := range c.Member.Services {
+			c.Member.Services[k].NearMinimum = 2
+		}
+		for n := 1; n <= 2; n++ {
+			far := *c.Member
+			far.Addrs = []netip.Addr{nodeAddr(n*nodes + i + 1)}
+			all = append(all, zone.Change{Name: nodeName(n*nodes + i + 1), Member: &far})
+		}
+		c.Member.Near = true
+		all = append(all, c)
+	}
+	return all
+}
+
 // members returns the same zone for this server.
 func members() []zone.Change {
 	all := make([]zone.Member, nodes+1)
@@ -103,7 +124,7 @@ func mixNamed(name string) (*mix, error) {
 	switch name {
 	case "A":
 		ask = func() []byte { return question(nodeName(random.IntN(nodes)+1)+".node.gossip", typeA, false) }
-	case "service":
+	case "service", ownZoneMix:
 		ask = func() []byte { return question(serviceName(random.IntN(services)+1)+".service.gossip", typeA, false) }
 	case "SRV":
 		ask = func() []byte {
@@ -115,7 +136,7 @@ func mixNamed(name string) (*mix, error) {
 	case "down":
 		ask = func() []byte { return question(downService+".service.gossip", typeA, false) }
 	default:
-		return nil, fmt.Errorf("no questions %q; there are A, service, SRV, NXDOMAIN and down", name)
+		return nil, fmt.Errorf("no questions %q; there are A, service, zone, SRV, NXDOMAIN and down", name)
 	}
 	for i := range m.count {
 		q := ask()

@@ -155,11 +155,12 @@ func (s routeSite) reports(level api.Level, code, text string) {
 
 // instance is a service definition.
 type instance struct {
-	Name  string         `json:"name"`
-	ID    string         `json:"id,omitempty"`
-	Port  uint16         `json:"port"`
-	Tags  []string       `json:"tags,omitempty"`
-	Check map[string]any `json:"check,omitempty"`
+	Name  string            `json:"name"`
+	ID    string            `json:"id,omitempty"`
+	Port  uint16            `json:"port"`
+	Tags  []string          `json:"tags,omitempty"`
+	Meta  map[string]string `json:"meta,omitempty"`
+	Check map[string]any    `json:"check,omitempty"`
 }
 
 func register(t *testing.T, c *client.Client, i instance) {

@@ -87,6 +87,7 @@ func changeMember(r *rand.Rand, list []api.Member) []api.Member {
 			ID: id, Name: published, Port: pick[uint16](r, 80, 81), Weight: 100, Drain: r.IntN(8) == 0,
 			Status:   pick(r, service.Passing, service.Passing, service.Critical),
 			Priority: map[string]uint16{"us": 1, "ap": 2}[m.Site],
+			Meta:     map[string]string{service.MetaPreferZone: "1"},
 		})
 	default:
 		m.Status, m.Held = api.StatusAlive, false
@@ -120,7 +121,7 @@ func TestSkippingChangesNoDecision(t *testing.T) {
 		r := rand.New(rand.NewPCG(seed, 0))
 		d, oracle := decide.New(services, nil), decide.New(services, nil)
 		now := start
-		var view decide.View
+		view := decide.View{Zone: []string{"", "a"}[seed%2]}
 		for step := range 400 {
 			now = now.Add(pick(r, 0, 200*ms, 2*sec, 40*sec))
 			view.Facts = randomFacts(r, oracle, services)

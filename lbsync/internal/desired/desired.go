@@ -241,9 +241,10 @@ func (x *Index) evaluate(spec Spec, candidates []*api.Member) Result {
 			if lostAddress {
 				continue
 			}
-			state, _ := service.Classify(m.Node(), i)
+			node := m.Node()
+			state, _ := service.Classify(node, i)
 			if m.Site == "" {
-				res.noteZoneMinimum(m.Node(), i, state)
+				res.noteZoneMinimum(node, i, state)
 			}
 			if state == service.StateDown {
 				continue

@@ -15,23 +15,27 @@ import (
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/client"
+	"github.com/gossip/gossip/agent/service"
 	"github.com/gossip/gossip/lbsync/internal/lbtest"
 	"github.com/gossip/gossip/lbsync/internal/reconcile"
 )
 
-// zonedSite is HAProxy in the zone "here" with a template. Its server a is in that zone, b and c are not.
+// zonedSite is a load balancer in the zone "here". Its server a is in that zone, b and c are not.
 type zonedSite struct {
 	*testing.T
 	lb      *lbtest.Balancer
 	src     *fakeSource
 	loop    *reconcile.Loop
 	webs    map[string]*httptest.Server
-	stopped atomic.Value // the name of the server that fails its requests
+	zones   map[string]string // by server
+	minimum string            // the value of service.MetaPreferZone, or ""
+	stopped atomic.Value      // the name of the server that fails its requests
 }
 
-func startZonedSite(t *testing.T, target, template string) *zonedSite {
-	s := &zonedSite{T: t, lb: lbtest.HAProxy(t), src: newSource(), webs: map[string]*httptest.Server{}}
-	for _, name := range []string{"a", "b", "c"} {
+func newZonedSite(t *testing.T, lb *lbtest.Balancer, minimum string) *zonedSite {
+	s := &zonedSite{T: t, lb: lb, src: newSource(), webs: map[string]*httptest.Server{}, minimum: minimum}
+	s.zones = map[string]string{"a": "here", "b": "there", "c": "there"}
+	for name := range s.zones {
 		s.webs[name] = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			if s.stopped.Load() == name {
 				w.WriteHeader(http.StatusServiceUnavailable)
@@ -40,22 +44,34 @@ func startZonedSite(t *testing.T, target, template string) *zonedSite {
 		}))
 		t.Cleanup(s.webs[name].Close)
 	}
-
-	lbtest.Write(t, s.lb.Dir, "web.tmpl", template)
-	target = strings.Replace(target, "adopt = true", "adopt = true\ntemplate = \"web.tmpl\"", 1)
-	_, s.loop = runLoop(t, s.src, s.lb.Dir, strings.Replace(head, `timeout = "0s"`, `timeout = "10s"`, 1)+target)
-	s.drain("")
-	answered(t, s.loop, inUse("a"))
 	return s
+}
+
+// startWithTemplate is start for a target whose file has a template.
+func (s *zonedSite) startWithTemplate(target, template string) {
+	lbtest.Write(s, s.lb.Dir, "web.tmpl", template)
+	s.start(strings.Replace(target, "adopt = true", "adopt = true\ntemplate = \"web.tmpl\"", 1))
+}
+
+// start runs gossip-lbsync, and waits until the load balancer has all servers.
+func (s *zonedSite) start(target string) {
+	_, s.loop = runLoop(s.T, s.src, s.lb.Dir, strings.Replace(head, `timeout = "0s"`, `timeout = "10s"`, 1)+target)
+	s.drain("")
+	for name := range s.webs {
+		answered(s.T, s.loop, inUse(name))
+	}
 }
 
 // drain drains one server, and ends the drain of the others.
 func (s *zonedSite) drain(drained string) {
 	self := api.Member{Name: "edge", Addr: net.IPv4(10, 9, 9, 8), Status: "alive", Tags: map[string]string{"zone": "here"}}
 	members := []api.Member{self}
-	for name, zone := range map[string]string{"a": "here", "b": "there", "c": "there"} {
+	for name, zone := range s.zones {
 		m := registered(name, s.webs[name], name == drained)
 		m.Tags = map[string]string{"zone": zone}
+		if s.minimum != "" {
+			m.Registered[0].Meta = map[string]string{service.MetaPreferZone: s.minimum}
+		}
 		members = append(members, m)
 	}
 	s.src.set(func(v *client.View) { v.Node = self.Name })
@@ -97,7 +113,8 @@ func TestUpdateOfAServerThatItsTemplateDoesNotUse(t *testing.T) {
 	for _, option := range []string{"weight 0", "disabled"} {
 		t.Run(option, func(t *testing.T) {
 			t.Parallel()
-			s := startZonedSite(t, runtimeTarget, `backend web
+			s := newZonedSite(t, lbtest.HAProxy(t), "")
+			s.startWithTemplate(runtimeTarget, `backend web
 {{range ready .Services.web}}    server {{.Name}} {{.HostPort}}{{if eq .Name "c"}} `+option+`{{end}}
 {{end}}`)
 			s.update("c", func() { s.servedBy("a", "b") })
@@ -121,7 +138,8 @@ func TestExampleForZonesLosesNoRequestInAnUpdate(t *testing.T) {
 	for name, target := range map[string]string{"runtime": runtimeTarget, "reloads": haproxyTarget} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			s := startZonedSite(t, target, string(example[1]))
+			s := newZonedSite(t, lbtest.HAProxy(t), "1")
+			s.startWithTemplate(target, string(example[1]))
 			s.servedBy("a")
 
 			load := lbtest.StartLoad(t, s.lb.Addr)

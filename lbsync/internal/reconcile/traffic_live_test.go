@@ -50,7 +50,7 @@ func TestSituations(t *testing.T) {
 						if report := sync(s.Members, s.Confidence); report.Held() && !s.Confidence.Isolated {
 							return fmt.Errorf("held: %+v", report.Services[0].Held)
 						}
-						return checkShares(b, s.With(service.TrafficActive))
+						return checkShares(b, s.ForOwnHost())
 					})
 				})
 			}
@@ -145,7 +145,7 @@ func (a *localApps) syncer(t *testing.T, path, tag string) func([]api.Member, ap
 	check(err)
 	return func(members []api.Member, confidence api.Confidence) reconcile.Report {
 		src.members(members...)
-		src.set(func(v *client.View) { v.Confidence = &confidence })
+		src.set(func(v *client.View) { v.Node, v.Confidence = "n1", &confidence })
 		report, err := loop.Once(t.Context(), reconcile.Apply, func(string) {})
 		check(err)
 		check(report.Err())

@@ -71,7 +71,7 @@ var sections = []section{
 	{
 		name: "dns",
 		tests: []test{
-			{"core", testDNS("8 sockets", "A,service,SRV,NXDOMAIN,down")},
+			{"core", testDNS("8 sockets", "A,service,zone,SRV,NXDOMAIN,down")},
 			{"sockets", testDNS("256 sockets, one open query in each", "A", "-sockets=256", "-outstanding=1")},
 			{"light", testDNS("10,000 queries a second", "service", "-rate=10000")},
 		},

@@ -70,6 +70,7 @@ func testDNS(load, mixes string, args ...string) func(*bench) error {
 	titles := map[string]string{
 		"A":        "one A record",
 		"service":  "20 A records",
+		"zone":     "20 A records of the own zone",
 		"SRV":      "20 SRV records",
 		"NXDOMAIN": "no such name",
 		"down":     "a service that is down",
@@ -93,7 +94,11 @@ func testDNS(load, mixes string, args ...string) func(*bench) error {
 					b.note("**Not measured**: %s is missing or did not answer.", program)
 					continue
 				}
-				b.put(program, what, "µs", noTarget, cost...)
+				goal := noTarget
+				if mix == "zone" {
+					goal = relative(1.2, gossip).inRow(load + ": " + titles["service"])
+				}
+				b.put(program, what, "µs", goal, cost...)
 				if slices.Max(results.values(name, "wrong")) > 0 {
 					b.note("**Wrong answers** from %s (%s).", program, what)
 				}

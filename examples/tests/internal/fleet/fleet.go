@@ -23,6 +23,7 @@ const FirstRelease = "v1"
 type Config struct {
 	Hosts          int // named web-1, web-2 and so on
 	HAProxy, Nginx bool
+	PreferZone     int // the value of gossip-prefer-zone; 0 leaves the key out
 	// Args returns further flags for the agent of a host, such as handlers that run Host.Install.
 	// Optional.
 	Args func(*Host) []string
@@ -111,7 +112,11 @@ func (f *Fleet) AddHost(ctx context.Context) (*Host, error) {
 func (f *Fleet) writeHostFiles(h *Host) (string, error) {
 	self, selfErr := os.Executable()
 	_, addressErr := f.stage.Write(h.Name+"/address", h.Web)
-	service, serviceErr := f.stage.Write(h.Name+"/web.hcl", fmt.Sprintf(definition, harness.Port(h.Web), h.Web))
+	meta := ""
+	if f.cfg.PreferZone > 0 {
+		meta = fmt.Sprintf(`meta { gossip-prefer-zone = "%d" }`, f.cfg.PreferZone)
+	}
+	service, serviceErr := f.stage.Write(h.Name+"/web.hcl", fmt.Sprintf(definition, harness.Port(h.Web), meta, h.Web))
 	_, installErr := f.stage.Write(h.Name+"/install", install)
 	chmodErr := os.Chmod(h.Install, 0o755)
 	linkErr := os.Symlink(self, h.path("server"))
@@ -121,6 +126,7 @@ func (f *Fleet) writeHostFiles(h *Host) (string, error) {
 const definition = `service {
   name = "web"
   port = %d
+  %s
   check {
     http     = "http://%s/health"
     interval = "1s"
