@@ -153,6 +153,23 @@ func steps(t *testing.T, s *session) (err error) {
 	return err
 }
 
+func TestAllAvailabilityZonesArePublished(t *testing.T) {
+	t.Parallel()
+	p := newPrimary(t)
+	s, _ := newSession(t, p, 2)
+	z := s.cfg.Source().Update([]zone.Change{{Name: "near", Member: &zone.Member{
+		Live: true, Near: true, Addrs: []netip.Addr{netip.MustParseAddr("10.1.0.1")},
+		Services: []zone.Service{{Name: "web", Port: 80, NearMinimum: 1}},
+	}}})
+	s.cfg.Source = func() *zone.Zone { return z }
+	if err := steps(t, s); err != nil {
+		t.Fatal(err)
+	}
+	if n := p.count("web.service.svc.example.com.", "A"); n != 3 {
+		t.Errorf("the service has %d addresses, want 3", n)
+	}
+}
+
 // TestTooManyRecords: if the server limits the records per type, all other names are still
 // published.
 func TestTooManyRecords(t *testing.T) {

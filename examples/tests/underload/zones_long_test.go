@@ -29,7 +29,7 @@ func callByName(a *harness.Agent, client *http.Client) load.Result {
 	return load.Request{URL: fmt.Sprintf("http://%s:%d/", harness.Loopback(1), records[0].Port)}.Send(ctx, client)
 }
 
-// The callers are on lb. Only web-1 is in their zone.
+// The callers are on lb. Only web-2 is in their zone.
 func TestUpdateOfAZonesOnlyInstanceFailsNoRequest(t *testing.T) {
 	t.Parallel()
 	ctx, s := within(t), stage(t)
@@ -41,8 +41,8 @@ func TestUpdateOfAZonesOnlyInstanceFailsNoRequest(t *testing.T) {
 		h := f.Hosts[host]
 		onService(ctx, t, h, 0, "2 load balancers confirm that web is in use", "update", "web", "--", h.Install, release)
 	}
-	must(f.LB.Must(ctx, "tags", "-set", "zone=of-web-1"))(t)
-	update(0, "near") // its confirmation also shows that the load balancers have their zone
+	must(f.LB.Must(ctx, "tags", "-set", "zone=of-web-2"))(t)
+	update(1, "near") // its confirmation also shows that the load balancers have their zone
 	reloads := must(harness.HAProxyReloads(s.Path("haproxy-master.sock")))(t)
 
 	byName := load.New(ctx)
@@ -53,14 +53,14 @@ func TestUpdateOfAZonesOnlyInstanceFailsNoRequest(t *testing.T) {
 	defer balanced.Stop()
 	loads := map[string]*load.Load{"by name": byName, "through the load balancers": balanced}
 
-	update(1, "far")
+	update(0, "far")
 	for name, l := range loads {
 		if answers := l.Answers(); len(answers) != 1 || answers["near"] == 0 {
 			t.Errorf("%s, an update in another zone: %v", name, answers)
 		}
 	}
 
-	update(0, "new")
+	update(1, "new")
 	for name, l := range loads {
 		result := l.Stop()
 		t.Logf("%s: %d requests: %v", name, result.Requests, result.Answers)
