@@ -19,6 +19,7 @@ import (
 func zoned(members, minimum string) decide.View {
 	view := reported(members, "")
 	view.Zone = "east"
+	view.Facts["web"] = decide.Facts{Gen: ^uint64(0)} // sessions are unknown, so drains last
 	for n := range view.Members {
 		m := &view.Members[n]
 		m.Tags = map[string]string{service.TagZone: "west"}
