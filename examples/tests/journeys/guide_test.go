@@ -15,6 +15,7 @@ const (
 	recipes, production, problems = "guide/recipes", "guide/production", "guide/problems"
 	howItWorks, removeGossip      = "guide/how-it-works", "guide/remove-gossip"
 	callAService, routesPage      = "guide/call-a-service", "guide/routes"
+	labelsPage                    = "guide/containers"
 
 	tutorial, application         = "guide/deploy/tutorial", "guide/deploy/application"
 	daily, assets, withoutDocker  = "guide/deploy/daily", "guide/deploy/assets", "guide/deploy/without-docker"
@@ -25,7 +26,8 @@ const (
 
 // guidePages are both guides, and the pages of the reference that have procedures.
 var guidePages = []string{
-	"guide/README", threeHosts, routesPage, callAService, howItWorks, fromConsul, production, recipes, problems, removeGossip,
+	"guide/README", threeHosts, routesPage, labelsPage, callAService, howItWorks, fromConsul,
+	production, recipes, problems, removeGossip,
 	tutorial, application, withoutDocker, assets, daily, deployRecipes, deployProblems,
 	"SECURITY", "upgrade", "reference/install", repositoryPage,
 	"reference/agent/tokens", "reference/agent/remote-access", "reference/agent/encryption",

@@ -74,12 +74,18 @@ func (c *cluster) updateBothAtOnce() {
 func (c *cluster) answeredBy(list requests, want ...string) {
 	c.Helper()
 	c.noneFailed(list)
-	bodies := map[string]int{}
-	for _, r := range list {
-		bodies[strings.TrimSpace(r.Body)]++
-	}
+	bodies := list.bodies()
 	c.Logf("answers: %v", bodies)
 	if got := slices.Sorted(maps.Keys(bodies)); !slices.Equal(got, want) {
 		c.Errorf("the answers were %q, want %q", got, want)
 	}
+}
+
+// bodies counts the answers by their text.
+func (list requests) bodies() map[string]int {
+	counts := map[string]int{}
+	for _, r := range list {
+		counts[strings.TrimSpace(r.Body)]++
+	}
+	return counts
 }
