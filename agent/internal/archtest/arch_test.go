@@ -75,6 +75,8 @@ func TestOnlyImporters(t *testing.T) {
 			"only the cluster drives the core"},
 		{module + "/internal/node", []string{"", "agenttest", "internal/cli/agentcmd", "internal/simulation/clustertest"},
 			"node puts the parts together, so no part knows it"},
+		{module + "/internal/system/docker", []string{"internal/deploy/install/observe"},
+			"access to Docker equals root, so the agent has none"},
 		{module + "/internal/node/nodetest", nil, "only tests import it"},
 		{module + "/internal/simulation", []string{"agenttest"}, "simulations are for tests and measurements"},
 		{module + "/internal/backend/backendtest", nil, "only tests import it"},

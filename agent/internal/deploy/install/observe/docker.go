@@ -10,6 +10,8 @@ import (
 	"regexp"
 	"slices"
 	"time"
+
+	"github.com/gossip/gossip/agent/internal/system/docker"
 )
 
 // maxEvents limits the events that are kept for each container.
@@ -23,7 +25,7 @@ const maxInspections = 3
 // that hangs, and leaves no request open for which a stopping daemon would wait.
 type dockerSource struct {
 	expected Expected
-	client   dockerClient
+	client   *docker.Client
 
 	polled   time.Time          // when the events were last requested
 	listed   time.Time          // when the containers were last inspected; zero if that is due
@@ -67,7 +69,7 @@ type dockerContainer struct {
 	}
 }
 
-func (s *dockerSource) Close() { s.client.close() }
+func (s *dockerSource) Close() { s.client.Close() }
 
 func (s *dockerSource) Read(ctx context.Context) (Facts, error) {
 	err := s.update(ctx)
@@ -75,7 +77,7 @@ func (s *dockerSource) Read(ctx context.Context) (Facts, error) {
 		return s.facts, nil
 	}
 	s.Close()
-	if !errors.Is(err, errStopped) {
+	if !errors.Is(err, docker.ErrStopped) {
 		err = ErrSilent
 	}
 	return Facts{}, err
@@ -93,10 +95,10 @@ func (s *dockerSource) update(ctx context.Context) error {
 	// on open connections, so only a new connection shows whether it runs.
 	if s.sawStop {
 		s.sawStop = false
-		s.client.close()
+		s.client.Close()
 	}
-	if s.client.conn == nil {
-		if err := s.client.connect(ctx); err != nil {
+	if !s.client.Connected() {
+		if err := s.client.Connect(ctx); err != nil {
 			return err
 		}
 		s.listed = time.Time{} // makes an inspection due
@@ -153,7 +155,7 @@ func (s *dockerSource) poll(ctx context.Context) error {
 	actions := []string{"create", "start", "kill", "die", "stop", "pause", "unpause", "rename", "destroy", "health_status"}
 	filters := s.filters(map[string][]string{"event": actions})
 	path := fmt.Sprintf("/events?since=%d&until=%d.%09d&%s", since, now.Unix(), now.Nanosecond(), filters)
-	answer, err := get[dockerEvent](ctx, &s.client, path)
+	answer, err := docker.Get[dockerEvent](ctx, s.client, path)
 	if err != nil {
 		return err
 	}
@@ -205,18 +207,18 @@ func (s *dockerSource) list(ctx context.Context) (map[string]*dockerContainer, e
 		ID     string
 		Labels labels
 	}
-	all, err := get[[]summary](ctx, &s.client, "/containers/json?all=1&"+s.filters(map[string][]string{}))
+	all, err := docker.Get[[]summary](ctx, s.client, "/containers/json?all=1&"+s.filters(map[string][]string{}))
 	if err != nil {
 		return nil, err
 	}
 
 	containers := map[string]*dockerContainer{}
-	for _, c := range slices.Concat(all...) { // get returns a list of JSON values, here one array
+	for _, c := range slices.Concat(all...) { // Get returns a list of JSON values, here one array
 		if !s.concerns(c.Labels) {
 			continue
 		}
-		found, err := get[dockerContainer](ctx, &s.client, "/containers/"+url.PathEscape(c.ID)+"/json")
-		if err != nil && !errors.Is(err, errNotFound) {
+		found, err := docker.Get[dockerContainer](ctx, s.client, "/containers/"+url.PathEscape(c.ID)+"/json")
+		if err != nil && !errors.Is(err, docker.ErrNotFound) {
 			return nil, err
 		}
 		if len(found) > 0 {

@@ -4,18 +4,16 @@ import (
 	"bufio"
 	"cmp"
 	"context"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"net"
 	"net/http"
-	"os"
-	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/gossip/gossip/agent/internal/system/docker"
 )
 
 // fakeDocker has a running worker, a container of "compose run", and one that is being removed.
@@ -38,7 +36,7 @@ func (d *fakeDocker) event(action, detail string) {
 
 func (d *fakeDocker) dial(context.Context) (net.Conn, error) {
 	if d.stopping {
-		return nil, errStopped
+		return nil, docker.ErrStopped
 	}
 	near, far := net.Pipe()
 	go func() {
@@ -74,7 +72,7 @@ func TestDockerSource(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		d := &fakeDocker{}
-		s := &dockerSource{expected: shop(), client: dockerClient{dial: d.dial}}
+		s := &dockerSource{expected: shop(), client: docker.NewClient(d.dial)}
 		defer s.Close()
 		expect := func(when string, crashes, inspects int) {
 			t.Helper()
@@ -95,12 +93,12 @@ func TestDockerSource(t *testing.T) {
 		expect("docker restart", 1, 2)
 
 		d.stopping = true
-		if _, err := s.Read(t.Context()); !errors.Is(err, errStopped) {
+		if _, err := s.Read(t.Context()); !errors.Is(err, docker.ErrStopped) {
 			t.Fatalf("a daemon that stops its containers: %v", err)
 		}
 		d.stopping, d.hangs = false, true
 		began := time.Now()
-		if _, err := s.Read(t.Context()); !errors.Is(err, ErrSilent) || time.Since(began) != answerTimeout {
+		if _, err := s.Read(t.Context()); !errors.Is(err, ErrSilent) || time.Since(began) != docker.AnswerTimeout {
 			t.Fatalf("a daemon that hangs: %v after %v", err, time.Since(began))
 		}
 		synctest.Wait()
@@ -128,66 +126,12 @@ func TestContainerChangesAfterItsInspection(t *testing.T) {
 					d.event(c.event, fmt.Sprint(d.inspects))
 				}
 			}
-			s := &dockerSource{expected: shop(), client: dockerClient{dial: d.dial}}
+			s := &dockerSource{expected: shop(), client: docker.NewClient(d.dial)}
 			defer s.Close()
 			f, err := s.Read(t.Context())
 			if err != nil || len(f.Instances) != 1 || f.Instances[0].Phase != Running || f.Instances[0].Health != "healthy" || d.inspects != c.inspects {
 				t.Errorf("%s: %+v, %v, after %d inspections", c.name, f, err, d.inspects)
 			}
 		})
-	}
-}
-
-func TestNoConnectionStartsDocker(t *testing.T) {
-	t.Parallel()
-	path, err := filepath.Abs("daemon.go")
-	file, _ := os.Stat(path)
-	if err != nil || strings.Contains(path, " ") {
-		t.Skip("the folder cannot stand in for that of a socket")
-	}
-	listens := "ActiveState=active\nListen=" + path + " (Stream)\nListen=[::1]:2375 (Stream)"
-	for _, c := range []struct {
-		socket, service string
-		want            error
-	}{
-		{listens, "ActiveState=active\nJob=", nil},
-		{listens, "ActiveState=active\nJob=71", errStopped},
-		{listens, "ActiveState=deactivating", errStopped},
-		{listens, "ActiveState=inactive", errStopped},
-		{"ActiveState=inactive\nListen=" + path, "ActiveState=inactive", nil},
-		{"ActiveState=active\nListen=/other", "ActiveState=inactive", nil},
-	} {
-		d := newDaemon(func(_ context.Context, args ...string) (string, error) {
-			if slices.Contains(args, "docker.socket") {
-				return c.socket, nil
-			}
-			return c.service, nil
-		})
-		if err := d.checkActivation(t.Context(), file); !errors.Is(err, c.want) {
-			t.Errorf("%+v: got %v", c, err)
-		}
-		if c.service = "ActiveState=deactivating"; c.socket == listens && d.checkActivation(t.Context(), file) == nil {
-			t.Errorf("%+v: the last state of the service still counts", c)
-		}
-	}
-}
-
-func TestDockerHost(t *testing.T) {
-	dir := t.TempDir()
-	meta := filepath.Join(dir, "contexts", "meta", fmt.Sprintf("%x", sha256.Sum256([]byte("other"))))
-	if err := errors.Join(os.MkdirAll(meta, 0o700),
-		os.WriteFile(filepath.Join(meta, "meta.json"), []byte(`{"Endpoints":{"docker":{"Host":"unix:///other"}}}`), 0o600),
-		os.WriteFile(filepath.Join(dir, "config.json"), []byte(`{"currentContext":"other"}`), 0o600)); err != nil {
-		t.Fatal(err)
-	}
-	t.Setenv("DOCKER_CONFIG", dir)
-	for _, c := range []struct{ host, context, want string }{
-		{"", "", "unix:///other"}, {"", "default", "unix:///var/run/docker.sock"}, {"unix:///own", "", "unix:///own"},
-	} {
-		t.Setenv("DOCKER_HOST", c.host)
-		t.Setenv("DOCKER_CONTEXT", c.context)
-		if got := dockerHost(); got != c.want {
-			t.Errorf("%+v: got %s", c, got)
-		}
 	}
 }

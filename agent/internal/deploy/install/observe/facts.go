@@ -4,15 +4,17 @@ package observe
 
 import (
 	"context"
+	"errors"
 	"time"
+
+	"github.com/gossip/gossip/agent/internal/system/docker"
 )
 
-const (
-	// answerTimeout limits the wait for each answer of Docker or systemd.
-	answerTimeout = 3 * time.Second
-	// refresh is how often a Source reads all states without a sign of a change.
-	refresh = 30 * time.Second
-)
+// refresh is how often a Source reads all states without a sign of a change.
+const refresh = 30 * time.Second
+
+// ErrSilent stands for each failure to ask a Docker that is not stopped.
+var ErrSilent = errors.New("the Docker daemon does not answer")
 
 // Source reads the Facts of one install. It is not safe for concurrent use.
 type Source interface {
@@ -22,14 +24,14 @@ type Source interface {
 }
 
 // Run runs a program, and returns its standard output.
-type Run func(ctx context.Context, args ...string) (string, error)
+type Run = docker.Run
 
 // Open returns the Source of this host for an install.
 func Open(e Expected, run Run) Source {
 	if e.Unit != "" {
 		return openUnits(e.Units(), run)
 	}
-	return &dockerSource{expected: e, client: dockerClient{dial: newDaemon(run).dial}}
+	return &dockerSource{expected: e, client: docker.NewClient(docker.NewDaemon(run).Dial)}
 }
 
 // Facts are what Docker or systemd says.

@@ -9,64 +9,20 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/gossip/gossip/agent/internal/system/docker"
 )
 
 // This file reads the state of units. compare.go finds a unit that was not restarted, or that
 // crashes (test: compare_test.go).
 
-// unit reads and caches the properties of a systemd unit.
-type unit struct {
-	name string
-	run  Run
-
-	properties map[string]string
-	readAt     time.Time // when properties were read
-	invocation string    // the ID of the unit's run at that time
-}
-
-// show returns the properties of the unit. Running systemctl each second would cost 1 % of a core, so
-// they are cached for the time refresh, unless the unit is starting or stopping. systemd keeps a link
-// with the ID of the unit's present run. If that link changes, the cache ends early.
-func (u *unit) show(ctx context.Context) (map[string]string, error) {
-	invocation, _ := os.Readlink("/run/systemd/units/invocation:" + u.properties["Id"])
-	cacheValid := invocation == u.invocation && time.Since(u.readAt) < refresh && unitPhase(u.properties) != Changing
-	if cacheValid {
-		return u.properties, nil
-	}
-
-	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
-	defer cancel()
-	text, err := u.run(ctx, "env", "TZ=UTC", "systemctl", "show", "--property",
-		"Id,LoadState,ActiveState,SubState,Result,Job,Listen,InvocationID,"+
-			"InactiveExitTimestamp,ExecMainStartTimestamp,StateChangeTimestamp", "--", u.name)
-	if err != nil {
-		return nil, errors.New("systemd does not answer")
-	}
-
-	u.properties = map[string]string{}
-	u.readAt = time.Now()
-	u.invocation = invocation
-	for line := range strings.Lines(text) {
-		name, value, _ := strings.Cut(line, "=")
-		u.properties[name] = strings.TrimSpace(u.properties[name] + " " + value) // Listen may repeat
-	}
-	return u.properties, nil
-}
-
-// expire makes the next show ask systemd.
-func (u *unit) expire() { u.readAt = time.Time{} }
-
-func hasJob(properties map[string]string) bool {
-	return properties["Job"] != "" && properties["Job"] != "0"
-}
-
-func unitPhase(properties map[string]string) Phase {
-	switch state := properties["ActiveState"]; {
-	case strings.Contains(properties["SubState"], "auto-restart"):
+func unitPhase(properties docker.Properties) Phase {
+	switch properties.State() {
+	case docker.UnitRestarting:
 		return Restarting
-	case state == "active" || state == "reloading" || state == "refreshing":
+	case docker.UnitRunning:
 		return Running
-	case state == "activating" || state == "deactivating" || hasJob(properties):
+	case docker.UnitChanging:
 		return Changing
 	}
 	return Exited
@@ -77,7 +33,7 @@ type unitSources []*unitSource
 
 func openUnits(names []string, run Run) (list unitSources) {
 	for _, name := range names {
-		list = append(list, &unitSource{unit: unit{name: name, run: run}})
+		list = append(list, &unitSource{name: name, run: run, unit: docker.NewUnit(name, run)})
 	}
 	return list
 }
@@ -99,19 +55,24 @@ func (list unitSources) Read(ctx context.Context) (all Facts, err error) {
 
 // unitSource reads the Facts of one unit.
 type unitSource struct {
-	unit
-	events []Event
-	reread bool // the journal lags behind systemd, so it is read twice after a change
+	name string
+	run  Run
+	unit *docker.Unit
+
+	properties docker.Properties // at the last Read
+	events     []Event
+	reread     bool // the journal lags behind systemd, so it is read twice after a change
 }
 
 // Read returns the unit as one Instance, with its events from the journal. A unit that neither
 // exists nor runs has no Instance.
 func (s *unitSource) Read(ctx context.Context) (Facts, error) {
 	before := s.properties
-	properties, err := s.show(ctx)
+	properties, err := s.unit.Show(ctx)
 	if err != nil {
 		return Facts{}, err
 	}
+	s.properties = properties
 	if properties["LoadState"] == "not-found" && unitPhase(properties) == Exited {
 		return Facts{}, nil
 	}
@@ -159,7 +120,7 @@ var journalEvents = map[string]EventKind{
 // journal returns the latest events of a unit, the oldest first. They are needed because the
 // properties lose the result of a run at the restart.
 func (s *unitSource) journal(ctx context.Context, id string) (events []Event, err error) {
-	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
+	ctx, cancel := context.WithTimeout(ctx, docker.AnswerTimeout)
 	defer cancel()
 
 	args := []string{

@@ -1,4 +1,4 @@
-package observe
+package docker
 
 import (
 	"cmp"
@@ -16,74 +16,74 @@ import (
 	"time"
 )
 
-var (
-	errStopped = errors.New("the Docker daemon does not run")
-	// ErrSilent stands for each other failure to ask Docker.
-	ErrSilent = errors.New("the Docker daemon does not answer")
-)
+// ErrStopped means that the daemon does not run.
+var ErrStopped = errors.New("the Docker daemon does not run")
 
-// daemon connects to the Docker daemon that root's docker command uses. Unlike that command, it
-// does not start a stopped daemon through systemd's socket activation.
-type daemon struct {
-	service, socket unit
+// Daemon connects to the Docker daemon that root's docker command uses. Unlike that command, it
+// does not start a stopped daemon through systemd's socket activation. It is not safe for
+// concurrent use.
+type Daemon struct {
+	service, socket *Unit
 	bound           time.Time // when the file of the socket was created
 }
 
-func newDaemon(run Run) *daemon {
-	return &daemon{service: unit{name: "docker.service", run: run}, socket: unit{name: "docker.socket", run: run}}
+// NewDaemon returns the daemon of this host. run runs systemctl.
+func NewDaemon(run Run) *Daemon {
+	return &Daemon{service: NewUnit("docker.service", run), socket: NewUnit("docker.socket", run)}
 }
 
-func (d *daemon) dial(ctx context.Context) (net.Conn, error) {
+// Dial opens a connection, or returns ErrStopped.
+func (d *Daemon) Dial(ctx context.Context) (net.Conn, error) {
 	path, local := strings.CutPrefix(dockerHost(), "unix://")
 	if !local {
 		return dialCommand(), nil
 	}
 	file, err := os.Stat(path)
 	if err != nil {
-		return nil, errStopped
+		return nil, ErrStopped
 	}
 	if err := d.checkActivation(ctx, file); err != nil {
 		return nil, err
 	}
-	return (&net.Dialer{Timeout: answerTimeout}).DialContext(ctx, "unix", path)
+	return (&net.Dialer{Timeout: AnswerTimeout}).DialContext(ctx, "unix", path)
 }
 
-// checkActivation keeps the observer from starting a Docker that was stopped. With socket activation,
-// systemd starts Docker when a client connects. So it returns errStopped if systemd listens at the
+// checkActivation keeps a client from starting a Docker that was stopped. With socket activation,
+// systemd starts Docker when a client connects. So it returns ErrStopped if systemd listens at the
 // socket file, and docker.service does not run or has a pending job.
-func (d *daemon) checkActivation(ctx context.Context, file os.FileInfo) error {
+func (d *Daemon) checkActivation(ctx context.Context, file os.FileInfo) error {
 	// If the socket file was created again, the cached state of docker.socket is outdated.
 	if !file.ModTime().Equal(d.bound) {
 		d.bound = file.ModTime()
 		d.socket.expire()
 	}
-	socket, err := d.socket.show(ctx)
+	socket, err := d.socket.Show(ctx)
 	if err != nil {
 		return err
 	}
-	if unitPhase(socket) == Exited || !listensAt(socket, file) {
+	if socket.State() == UnitStopped || !listensAt(socket, file) {
 		return nil // systemd does not listen there, so a connection starts nothing
 	}
 
-	service, err := d.service.show(ctx)
+	service, err := d.service.Show(ctx)
 	if err != nil {
 		return err
 	}
-	if unitPhase(service) != Running {
-		return errStopped
+	if service.State() != UnitRunning {
+		return ErrStopped
 	}
 
 	// A pending job may be about to stop Docker. The cache does not notice new jobs, so expire it: the
 	// next connection must ask systemd again.
 	d.service.expire()
-	if hasJob(service) {
-		return errStopped
+	if service.hasJob() {
+		return ErrStopped
 	}
 	return nil
 }
 
 // listensAt reports whether the properties of a socket unit name a file.
-func listensAt(socket map[string]string, file os.FileInfo) bool {
+func listensAt(socket Properties, file os.FileInfo) bool {
 	return slices.ContainsFunc(strings.Fields(socket["Listen"]), func(path string) bool {
 		info, err := os.Stat(path)
 		return err == nil && os.SameFile(file, info)
