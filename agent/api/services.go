@@ -38,7 +38,7 @@ type LocalService struct {
 type CheckResult struct {
 	ID       string         `json:"id"`
 	Name     string         `json:"name"`
-	Type     string         `json:"type"`   // http, tcp, udp, grpc, h2ping, ttl, script or alias
+	Type     string         `json:"type"`   // http, tcp, udp, grpc, h2ping, ttl, script, alias, worker or process
 	Target   string         `json:"target"` // what is checked, such as a URL
 	Node     bool           `json:"node"`   // applies to all services of the node
 	Interval Duration       `json:"interval_seconds"`

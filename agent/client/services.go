@@ -35,6 +35,11 @@ func (c *Client) CheckUpdate(ctx context.Context, req api.CheckUpdateRequest) er
 	return err
 }
 
+// ContainersReport sets the states of containers. It is only for 'gossip containers watch'.
+func (c *Client) ContainersReport(ctx context.Context, req api.ContainersReportRequest) (api.ContainersReportResponse, error) {
+	return call[api.ContainersReportResponse](ctx, c, api.CommandContainersReport, req)
+}
+
 // Undamp ends the damping of a member and of its services. The response lists the agents that did
 // not confirm.
 func (c *Client) Undamp(ctx context.Context, req api.UndampRequest) (api.UndampResponse, error) {

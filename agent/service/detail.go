@@ -16,6 +16,8 @@ type Detail struct {
 	PortChecked bool `json:"port_checked,omitempty"`
 	// Redirected means that one of the checks passes with only a redirect to another host.
 	Redirected bool `json:"redirected,omitempty"`
+	// Unwatched means that the instance is a container whose state has not been reported for a minute.
+	Unwatched bool `json:"unwatched,omitempty"`
 }
 
 // TaggedAddress is an address for a certain kind of client, such as "wan".
@@ -92,7 +94,8 @@ func (d *Detail) Equal(o *Detail) bool {
 
 	sameFlags := d.EnableTagOverride == o.EnableTagOverride &&
 		d.PortChecked == o.PortChecked &&
-		d.Redirected == o.Redirected
+		d.Redirected == o.Redirected &&
+		d.Unwatched == o.Unwatched
 	return sameFlags &&
 		d.SocketPath == o.SocketPath &&
 		slices.Equal(d.Checks, o.Checks) &&

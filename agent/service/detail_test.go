@@ -73,6 +73,7 @@ func TestEachFieldOfDetailsAndResultsIsCompared(t *testing.T) {
 		{Checks: []service.Check{{}}},
 		{PortChecked: true},
 		{Redirected: true},
+		{Unwatched: true},
 	})
 	comparesEachField(t, (*service.Results).Equal, []service.Results{
 		{Checks: []service.Result{{}}},

@@ -22,7 +22,7 @@ func TestLevelOfEachOperation(t *testing.T) {
 			SeeAnyService SeeEvents RoundTrips UserEvents MemberChecks Sites SiteAge SiteChanges SiteView SiteIdentity FailoverList FailoverCheck FailoverView Route`,
 		access.Write: `UpdateTags KVWrite KVRoom KVProtect Register ServiceRegister ServiceDeregister ServiceMaintenance Undamp
 			ExternalRegister ExternalDeregister ChangeExternal FailoverSet FailoverDelete
-			RegisterCheck DeregisterCheck CheckUpdate ServiceUpdate ServiceUpdateFinish`,
+			RegisterCheck DeregisterCheck CheckUpdate ContainersReport ServiceUpdate ServiceUpdateFinish`,
 	} {
 		for name := range strings.FieldsSeq(names) {
 			needs[name] = level

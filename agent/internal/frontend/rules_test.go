@@ -229,6 +229,9 @@ var rpcRules = map[string]rule{
 	api.CommandServiceDeregister:  {access: named, logs: "service-deregister", request: func(n string) any { return api.ServiceDeregisterRequest{ID: n + "-1"} }},
 	api.CommandServiceMaintenance: {access: named, logs: "service-drain-end", request: func(n string) any { return api.ServiceMaintenanceRequest{ID: n + "-1", Drain: true} }},
 	api.CommandCheckUpdate:        {access: named, request: func(n string) any { return api.CheckUpdateRequest{ID: n + "-ttl", Status: "passing"} }},
+	api.CommandContainersReport: {access: named, request: func(n string) any {
+		return api.ContainersReportRequest{States: []api.ContainerState{{ID: n + "-1"}}}
+	}},
 	api.CommandServiceUpdate: {access: named, logs: "service-resume", request: func(n string) any {
 		return api.ServiceUpdateRequest{Service: n + "-1", Action: api.UpdateResume, Force: true, BalancerTimeout: time.Millisecond}
 	}},

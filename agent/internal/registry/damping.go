@@ -14,14 +14,15 @@ import (
 type flaps struct {
 	passed  bool // the checks have passed before
 	failing bool
-	planned bool // a drain, maintenance or lease was on during this failure
+	planned bool // a drain, maintenance or lease was on during this failure, or stopped was
+	stopped bool // an operator has stopped or paused the container of the instance
 	penalty trust.Penalty
 }
 
 // observe records the present state of a service. It adds a penalty when the service recovers from
 // an unplanned failure, unless this is the first time that its checks pass.
 func (f *flaps) observe(now time.Time, s *Service, d trust.Damping) {
-	failing := false
+	failing := f.stopped
 	pending := false // a check has no result yet
 	for _, c := range s.Checks {
 		// The status of ttl and alias checks is set on purpose.
@@ -38,7 +39,7 @@ func (f *flaps) observe(now time.Time, s *Service, d trust.Damping) {
 	switch {
 	case failing:
 		f.failing = true
-		f.planned = f.planned || s.Leases > 0 || trust.Planned(s.Instance)
+		f.planned = f.planned || f.stopped || s.Leases > 0 || trust.Planned(s.Instance)
 	case !pending:
 		// All checks have results, and none is critical.
 		if f.failing && f.passed && !f.planned {

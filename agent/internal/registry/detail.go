@@ -48,6 +48,9 @@ func describe(i *service.Instance, s definition.Service, checks []Check, last se
 		if c.Redirected {
 			detail.Redirected = true
 		}
+		if c.Overdue {
+			detail.Unwatched = true
+		}
 		own = append(own, c)
 		detail.Checks = append(detail.Checks, published)
 	}

@@ -135,10 +135,11 @@ type reported struct {
 	latePass   time.Time // each late answer can renew the time in which the instance is kept
 	busy       bool
 	portClosed bool
+	overdue    bool
 }
 
 func reportedOf(r *check.Result) reported {
-	return reported{r.Status, r.Output, r.Since, r.TimedOut(), r.Unanswered, r.LatePass(), r.Busy, r.PortClosed}
+	return reported{r.Status, r.Output, r.Since, r.TimedOut(), r.Unanswered, r.LatePass(), r.Busy, r.PortClosed, r.Overdue}
 }
 
 // Changed publishes a new result of a check, unless a refresh has already included it. Right after a

@@ -305,7 +305,7 @@ func (r *Registry) Register(s definition.Service, replaceChecks bool, applied ..
 		if _, ok := r.configured[s.ID]; ok {
 			return fmt.Errorf("service %q is defined in a configuration file; change it there", s.ID)
 		}
-		for _, c := range s.Checks {
+		for _, c := range s.WithProcessCheck().Checks {
 			if err := r.checkIDFree(c); err != nil {
 				return err
 			}
@@ -453,7 +453,7 @@ func (r *Registry) allChecks() []definition.Check {
 
 // appendChecks adds the checks of a service as they run.
 func (r *Registry) appendChecks(list []definition.Check, s definition.Service) []definition.Check {
-	for _, c := range s.Checks {
+	for _, c := range s.WithProcessCheck().Checks {
 		list = append(list, c.At(s, r.cfg.Address))
 	}
 	return list

@@ -51,11 +51,12 @@ func (up *Updater) observe(selected Selection, own int) (list []gate.Instance, n
 	for _, s := range all {
 		if selected(s) {
 			list = append(list, gate.Instance{
-				Service:  s.Name,
-				ID:       s.ID,
-				Checks:   gateChecks(s.Checks, s.ID),
-				Updating: s.Leases > own,
-				Withheld: s.Withheld,
+				Service:   s.Name,
+				ID:        s.ID,
+				Checks:    gateChecks(s.Checks, s.ID),
+				Updating:  s.Leases > own,
+				Withheld:  s.Withheld,
+				Container: s.HasProcess(),
 			})
 		}
 	}

@@ -25,6 +25,8 @@ type Instance struct {
 	Updating bool `json:"updating,omitempty"`
 	// Withheld means that an operator has drained the instance, or put it into maintenance.
 	Withheld bool `json:"withheld,omitempty"`
+	// Container means that the instance is deregistered only if its container is removed.
+	Container bool `json:"container,omitempty"`
 }
 
 // Check is the state of a health check.
@@ -73,6 +75,8 @@ type Noted struct {
 	Checks  int    `json:"checks,omitempty"` // the number of its checks that are not ignored
 	// Withheld means that an operator had drained the instance, or put it into maintenance.
 	Withheld bool `json:"withheld,omitempty"`
+	// Container is as in Instance.
+	Container bool `json:"container,omitempty"`
 	// Bad has the checks that did not pass, by their ID without that of the instance.
 	Bad map[string]service.Status `json:"bad,omitempty"`
 }
@@ -92,7 +96,7 @@ func key(i Instance, c Check) string {
 func Note(before []Instance, ignore []string) *Baseline {
 	b := &Baseline{Ignore: ignore}
 	for _, i := range before {
-		n := Noted{Service: i.Service, ID: i.ID, Withheld: i.Withheld}
+		n := Noted{Service: i.Service, ID: i.ID, Withheld: i.Withheld, Container: i.Container}
 		for _, c := range i.Checks {
 			if c.Is(ignore) {
 				continue
@@ -187,11 +191,13 @@ func (v Verdict) Critical() *CheckError {
 
 // Judge compares the instances after a change with the baseline, and returns the verdict for the
 // whole host. No check may be worse than before, and new checks must pass. An additional instance
-// is compared with an earlier instance of its service, if there is one. There are two special cases:
+// is compared with an earlier instance of its service, if there is one. There are three special cases:
 //   - A restarted program may register with a new ID. That new instance is judged as the successor
 //     of an instance of the same service that is gone or does not pass.
 //   - An instance that an operator has taken out of traffic since the baseline (it is retired) may
 //     fail its checks, unless the operator has taken all instances out.
+//   - A change that scales a service down removes containers. That is no failure if another instance
+//     of the service passes.
 func (b *Baseline) Judge(now []Instance, s Stage) (all Verdict) {
 	var added []Instance // the instances that are not in the baseline
 	for _, i := range now {
@@ -204,7 +210,11 @@ func (b *Baseline) Judge(now []Instance, s Stage) (all Verdict) {
 	// The checks of the node form an instance without a service. Keep its verdict apart, for Down.
 	var ofServices []Verdict
 	var ofNode Verdict
+	mustPass := map[string]bool{} // the services with an instance that is not excused as critical
 	record := func(serviceName string, v Verdict) {
+		if v.Critical() == nil {
+			mustPass[serviceName] = true
+		}
 		if serviceName == "" {
 			ofNode = v
 		} else {
@@ -217,6 +227,7 @@ func (b *Baseline) Judge(now []Instance, s Stage) (all Verdict) {
 	healthiestFirst := slices.SortedStableFunc(slices.Values(b.Instances), func(a, b Noted) int {
 		return len(a.Bad) - len(b.Bad)
 	})
+	var removed []Noted // containers without a successor
 	for _, noted := range healthiestFirst {
 		at := slices.IndexFunc(now, func(i Instance) bool { return i.is(noted) })
 		registered := at >= 0
@@ -232,7 +243,11 @@ func (b *Baseline) Judge(now []Instance, s Stage) (all Verdict) {
 		successorAvailable := next >= 0
 		if !registered && !successorAvailable {
 			// The instance is gone, so it has no checks that could count for Down.
-			all.add(verdict)
+			if noted.Container {
+				removed = append(removed, noted)
+			} else {
+				all.add(verdict)
+			}
 			continue
 		}
 
@@ -253,6 +268,12 @@ func (b *Baseline) Judge(now []Instance, s Stage) (all Verdict) {
 	// were bad for another instance of its service.
 	for _, i := range added {
 		record(i.Service, b.judge(b.sibling(i), i, s))
+	}
+
+	for _, noted := range removed {
+		if !mustPass[noted.Service] {
+			all.add(noted.gone())
+		}
 	}
 
 	all.addHost(ofServices, ofNode)

@@ -215,6 +215,7 @@ type Local struct {
 	KeyringFile error         // why a restart would change or lose the gossip key
 
 	Redirects []api.Finding // about checks in the cluster
+	Watchers  []api.Finding // about the watchers of containers in the cluster
 	Balancers []api.Finding // about the load balancers of the cluster
 	Undos     []api.Finding // about their space in the store
 }

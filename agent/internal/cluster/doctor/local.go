@@ -87,7 +87,7 @@ func (l *Local) Examine(others []Member) []api.Finding {
 	}
 
 	// Its seeds and its host, and findings that other packages have made.
-	found = slices.Concat(found, l.closedPorts(), l.seeds(), l.Redirects, l.Balancers, l.Undos, l.DNSNames, l.Host.examine())
+	found = slices.Concat(found, l.closedPorts(), l.seeds(), l.Redirects, l.Watchers, l.Balancers, l.Undos, l.DNSNames, l.Host.examine())
 	if len(l.Host.UnusedFolders) > 0 {
 		found = append(found, l.Host.unusedFolders())
 	}

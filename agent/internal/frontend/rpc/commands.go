@@ -84,6 +84,7 @@ type Backend interface {
 	Undamp(context.Context, api.UndampRequest) (api.UndampResponse, error)
 	ServiceMaintenance(context.Context, api.ServiceMaintenanceRequest) (api.Done, error)
 	CheckUpdate(context.Context, api.CheckUpdateRequest) (api.Done, error)
+	ContainersReport(context.Context, api.ContainersReportRequest) (api.ContainersReportResponse, error)
 	ServiceUpdate(api.ServiceUpdateRequest) (func(context.Context, func(api.ServiceUpdateRecord)), error)
 	ServiceUpdateFinish(context.Context, api.ServiceUpdateFinishRequest) (api.Done, error)
 	Balancer(api.BalancerRequest) (func(context.Context, func(api.BalancerQuestion)), error)
@@ -157,6 +158,7 @@ var commands = withDeploys(map[string]command{
 	api.CommandUndamp:             call(Backend.Undamp),
 	api.CommandServiceMaintenance: call(Backend.ServiceMaintenance),
 	api.CommandCheckUpdate:        call(Backend.CheckUpdate),
+	api.CommandContainersReport:   call(Backend.ContainersReport),
 
 	api.CommandServiceUpdate:       streamed(Backend.ServiceUpdate),
 	api.CommandServiceUpdateFinish: call(Backend.ServiceUpdateFinish),

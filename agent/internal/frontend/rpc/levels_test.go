@@ -31,6 +31,7 @@ func TestLevelOfEachCommand(t *testing.T) {
 			api.CommandTags, api.CommandKVWrite, api.CommandKVRoom, api.CommandKVProtect, api.CommandServiceRegister, api.CommandServiceDeregister,
 			api.CommandServiceMaintenance, api.CommandCheckUpdate, api.CommandUndamp, api.CommandDeployAnnounce, api.CommandDeployLog, api.CommandDeployRetire,
 			api.CommandServiceUpdate, api.CommandServiceUpdateFinish, api.CommandExternalRegister, api.CommandExternalDeregister,
+			api.CommandContainersReport,
 		},
 	} {
 		allowed = append(allowed, more...)

@@ -63,6 +63,8 @@ type Result struct {
 	// PortClosed means that the check is critical only because its script warns while the port of its
 	// service is closed. Output has only what the script has printed.
 	PortClosed bool
+	// Overdue means that the TTL of a check with OutlastsTTL has ended.
+	Overdue bool
 
 	// Only Results and Result set these fields, for Restore.
 	Expires             time.Time // of a ttl check
@@ -133,6 +135,10 @@ type check struct {
 	lost              time.Duration // how long the agent was paused since the timer was set
 	extensions        strain.Extensions
 
+	// Of a process check.
+	stopWaiting context.CancelFunc // nil until the agent waits for the end of the process
+	processErr  error              // why the process does not count as running
+
 	queued     bool      // in Runner.changed
 	reported   Result    // the last result that was passed to Config.Changed
 	reportedAt time.Time // when that was
@@ -179,10 +185,10 @@ func (r *Runner) Set(checks []definition.Check) {
 }
 
 // add creates a check, and starts its timer. was is the check that it replaces, or nil. The new check
-// inherits its result if both have the same service and type. The caller holds mu.
+// inherits its result if both have the same service, type and process. The caller holds mu.
 func (r *Runner) add(def definition.Check, was *check) {
 	c := &check{def: def, result: Result{Status: def.Status}}
-	if was != nil && was.def.ServiceID == def.ServiceID && was.def.Type == def.Type {
+	if was != nil && was.def.ServiceID == def.ServiceID && was.def.Type == def.Type && was.def.Process == def.Process {
 		c.result = was.result
 		if was.def.HTTP != def.HTTP || was.def.TCP != def.TCP {
 			// A pass of the old target says nothing about the new one.
@@ -201,6 +207,10 @@ func (r *Runner) add(def definition.Check, was *check) {
 		c.expires = time.Now().Add(def.TTL)
 	}
 	c.timer = time.AfterFunc(wait, func() { r.start(c) })
+	if def.Type == definition.TypeProcess {
+		c.timer.Stop()
+		r.observeProcess(c)
+	}
 }
 
 // end stops the check for good.
@@ -210,6 +220,9 @@ func (c *check) end() {
 	c.dropBacklog()
 	if c.cancel != nil {
 		c.cancel()
+	}
+	if c.stopWaiting != nil {
+		c.stopWaiting()
 	}
 }
 
@@ -260,6 +273,7 @@ func (r *Runner) Update(id string, status service.Status, output string) error {
 		return fmt.Errorf("check %q: %w", id, ErrNotTTL)
 	}
 	c.expireIn(c.def.TTL)
+	c.result.Overdue = false
 	r.set(c, status, output)
 	return nil
 }
@@ -313,8 +327,13 @@ func (c *check) countDown(d time.Duration) {
 	c.timer.Reset(d)
 }
 
-// expire makes a ttl check critical. The caller holds mu.
+// expire makes a ttl check critical, or only overdue. The caller holds mu.
 func (r *Runner) expire(c *check) {
+	if c.def.OutlastsTTL {
+		c.result.Overdue = true
+		r.report(c)
+		return
+	}
 	r.set(c, TimedOut, ttlExpired+strings.TrimPrefix(c.result.Output, ttlExpired))
 }
 
@@ -354,6 +373,11 @@ func (r *Runner) start(c *check) {
 	}
 	if c.def.Type == definition.TypeTTL {
 		r.deadline(c)
+		r.mu.Unlock()
+		return
+	}
+	if c.def.Type == definition.TypeProcess {
+		r.observeProcess(c)
 		r.mu.Unlock()
 		return
 	}
@@ -479,6 +503,7 @@ func (c *check) reportOutdated(now time.Time) bool {
 	stateDiffers := c.result.Status != c.reported.Status ||
 		c.result.Redirected != c.reported.Redirected ||
 		c.result.Busy != c.reported.Busy ||
+		c.result.Overdue != c.reported.Overdue ||
 		c.result.PortClosed != c.reported.PortClosed ||
 		c.result.Unanswered != c.reported.Unanswered ||
 		c.result.TimedOut() != c.reported.TimedOut() ||

@@ -63,6 +63,7 @@ const (
 	TypeScript    = "script"
 	TypeAlias     = "alias"
 	TypeWorker    = "worker"     // see Service.IsWorker
+	TypeProcess   = "process"    // see Service.WithProcessCheck
 	TypeDocker    = "docker"     // not supported
 	TypeOSService = "os_service" // not supported
 )
@@ -112,6 +113,11 @@ type Check struct {
 	// The address of the service of a script check. At sets it, if the service has a port.
 	ServiceHost string `json:"-"`
 	ServicePort uint16 `json:"-"`
+
+	// Service.WithProcessCheck sets these. A result for one Process does not count for another. With
+	// OutlastsTTL, the last report stays when the TTL ends.
+	Process     string `json:"-"`
+	OutlastsTTL bool   `json:"-"`
 
 	AliasNode         string `json:"alias_node,omitempty"`          // not supported
 	DockerContainerID string `json:"docker_container_id,omitempty"` // not supported

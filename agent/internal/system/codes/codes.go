@@ -29,6 +29,9 @@ const (
 	UndoSpace          = "undo-space"
 )
 
+// ContainersUnwatched means that the watcher of containers on a member is silent.
+const ContainersUnwatched = "containers-unwatched"
+
 // Members and seeds.
 const (
 	MembersFailed   = "members-failed"

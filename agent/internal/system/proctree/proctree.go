@@ -1,6 +1,6 @@
 // Package proctree stops a command with the processes that it has started, and measures whether they
 // have ended. Signals cannot tell: a user cannot signal the processes of root, and sudo passes on only
-// SIGTERM, and only to its own child.
+// SIGTERM, and only to its own child. It also identifies other processes, and waits for their end.
 package proctree
 
 import (

@@ -2,10 +2,13 @@ package proctree
 
 import (
 	"bytes"
+	"errors"
+	"io/fs"
 	"os"
 	"strconv"
 	"strings"
 	"sync"
+	"syscall"
 )
 
 var bootID = sync.OnceValue(func() string {
@@ -42,11 +45,35 @@ const (
 )
 
 func inspect(pid int) (s status, ok bool) {
+	s, err := readStatus(pid)
+	return s, err == nil
+}
+
+// readStatus returns ErrEnded or ErrHidden for a process that is not in the table.
+func readStatus(pid int) (s status, err error) {
+	if pid <= 0 {
+		return s, ErrEnded
+	}
+	if !ownTable() {
+		return s, ErrHidden
+	}
+
 	line, err := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/stat")
+	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.ESRCH) {
+		// The signal 0 only tests whether the process exists. With hidepid, /proc lacks those of other users.
+		if errors.Is(syscall.Kill(pid, 0), syscall.EPERM) {
+			return s, ErrHidden
+		}
+		return s, ErrEnded
+	}
+	if err != nil {
+		return s, err
+	}
+
 	afterName := line[bytes.LastIndexByte(line, ')')+1:]
 	fields := strings.Fields(string(afterName))
-	if err != nil || len(fields) <= fieldStarted || !ownTable() {
-		return s, false
+	if len(fields) <= fieldStarted {
+		return s, ErrEnded
 	}
 
 	s.PID = pid
@@ -54,5 +81,5 @@ func inspect(pid int) (s status, ok bool) {
 	s.parent, _ = strconv.Atoi(fields[fieldParent])
 	s.group, _ = strconv.Atoi(fields[fieldGroup])
 	s.Started, _ = strconv.ParseUint(fields[fieldStarted], 10, 64)
-	return s, true
+	return s, nil
 }

@@ -1,0 +1,27 @@
+package api
+
+// CommandContainersReport sets the states of the containers that 'gossip containers watch' has
+// registered. Agents before 0.11.0 do not know it. It is not meant for other programs.
+const CommandContainersReport = "x-gossip-containers-report"
+
+// ContainersReportRequest has the states of some or all containers. It may be empty.
+type ContainersReportRequest struct {
+	States []ContainerState
+}
+
+// ContainerState is the state of the container of one instance.
+type ContainerState struct {
+	ID string // of the instance
+	// Problem is why the instance is critical, or "".
+	Problem string `codec:",omitempty"`
+	// Planned means that an operator has caused the problem, so it does not count for damping.
+	Planned bool `codec:",omitempty"`
+}
+
+// ContainersReportResponse has what the watcher must know about the agent.
+type ContainersReportResponse struct {
+	// Unknown has the reported IDs that are not those of a container's instance.
+	Unknown []string `json:"unknown,omitempty"`
+	// Configured has the names of the services in the agent's configuration files.
+	Configured []string `json:"configured,omitempty"`
+}
