@@ -4,6 +4,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/cli"
 	"github.com/gossip/gossip/agent/internal/cli/agentcmd"
 	"github.com/gossip/gossip/agent/internal/cli/clustercmd"
+	"github.com/gossip/gossip/agent/internal/cli/containercmd"
 	"github.com/gossip/gossip/agent/internal/cli/deploycmd"
 	"github.com/gossip/gossip/agent/internal/cli/dnscmd"
 	"github.com/gossip/gossip/agent/internal/cli/eventcmd"
@@ -29,6 +30,7 @@ func tasks() []cli.Task {
 			dnscmd.Resolve(),
 			dnscmd.DNS(),
 			clustercmd.Tags(),
+			containercmd.Containers(),
 		}},
 		{Title: "Reach all members", Commands: []*cli.Command{
 			storecmd.KV(),

@@ -9,13 +9,14 @@ import (
 
 // host reads instances as "SERVICE.ID:CHECK=STATES,...". The node has no name. STATES is the status,
 // and then the last result if that differs, as p, w, c or "-" for none. A check whose name begins with
-// "ttl" is one.
+// "ttl" is one. An ID that begins with "docker" is that of a container.
 func host(text string) (list []Instance) {
 	statuses := map[byte]service.Status{'p': service.Passing, 'w': service.Warning, 'c': service.Critical}
 	for field := range strings.FieldsSeq(text) {
 		id, checks, _ := strings.Cut(field, ":")
 		i := Instance{ID: strings.TrimSuffix(id, "*"), Updating: strings.HasSuffix(id, "*")}
 		i.Service, _, _ = strings.Cut(i.ID, ".")
+		i.Container = strings.Contains(i.ID, ".docker")
 		for check := range strings.SplitSeq(checks, ",") {
 			if name, s, ok := strings.Cut(check, "="); ok {
 				i.Checks = append(i.Checks, Check{
@@ -92,6 +93,12 @@ func TestJudge(t *testing.T) {
 		"one of two returns":               {"web.1:up=p web.2:up=p", "web.3:up=p", Changed, "worse registration"},
 		"new ID beside a stopped one":      {"web.1:up=c web.2:up=p", "web.3:up=c", Changed, "worse up"},
 		"new ID after a stopped one":       {"web.1:up=c web.2:up=p", "web.3:up=p", Changed, "passes"},
+		"scaled down":                      {"web.docker1:up=p web.docker2:up=p", "web.docker1:up=p", Changed, "passes"},
+		"scaled down, and broken":          {"web.docker1:up=p web.docker2:up=p", "web.docker1:up=c", Changed, "worse up"},
+		"scaled down to a stopped one":     {"web.docker1:up=c web.docker2:up=p", "web.docker1:up=c", Changed, "worse registration"},
+		"scaled down to none":              {"web.docker1:up=p api.docker2:up=p", "api.docker2:up=p", Changed, "worse registration"},
+		"stopped, but not removed":         {"web.docker1:up=p web.docker2:up=p", "web.docker1:up=p web.docker2:up=c", Changed, "worse up"},
+		"no container, and deregistered":   {"web.docker1:up=p web.2:up=p", "web.docker1:up=p", Changed, "worse registration"},
 		"another update":                   {"web:up=p", "web*:up=c", Watched, "open update"},
 	} {
 		if got := summary(Note(host(c.before), []string{"leader"}).Judge(host(c.after), c.stage)); got != c.want {

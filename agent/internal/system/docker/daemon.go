@@ -19,6 +19,9 @@ import (
 // ErrStopped means that the daemon does not run.
 var ErrStopped = errors.New("the Docker daemon does not run")
 
+// ErrRemote means that the daemon may run on another host.
+var ErrRemote = errors.New("DOCKER_HOST or the Docker context of root does not name a Unix socket of this host")
+
 // Daemon connects to the Docker daemon that root's docker command uses. Unlike that command, it
 // does not start a stopped daemon through systemd's socket activation. It is not safe for
 // concurrent use.
@@ -44,6 +47,19 @@ func (d *Daemon) Dial(ctx context.Context) (net.Conn, error) {
 	}
 	if err := d.checkActivation(ctx, file); err != nil {
 		return nil, err
+	}
+	return (&net.Dialer{Timeout: AnswerTimeout}).DialContext(ctx, "unix", path)
+}
+
+// DialLocal is Dial for a caller that needs the processes of the containers, so it may return ErrRemote.
+// It also works without systemd.
+func (d *Daemon) DialLocal(ctx context.Context) (net.Conn, error) {
+	path, local := strings.CutPrefix(dockerHost(), "unix://")
+	if !local {
+		return nil, ErrRemote
+	}
+	if _, err := os.Stat("/run/systemd/system"); err == nil {
+		return d.Dial(ctx)
 	}
 	return (&net.Dialer{Timeout: AnswerTimeout}).DialContext(ctx, "unix", path)
 }

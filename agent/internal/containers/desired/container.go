@@ -1,0 +1,139 @@
+// Package desired decides which instances the containers of a host have, and in which state. It is pure.
+package desired
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// Container is Docker's description of a container, and what the watcher has found out about it.
+// It has no field for the variables, which may hold secrets.
+type Container struct {
+	ID    string
+	Name  string // with a leading slash
+	Image string // its ID
+	State struct {
+		Status                string // "" until the container has been inspected
+		Pid, ExitCode         int
+		StartedAt, FinishedAt time.Time
+		Health                struct{ Status string }
+	}
+	Config struct {
+		Labels       map[string]string // with those of the image
+		ExposedPorts map[string]struct{}
+		StopSignal   string
+		StopTimeout  *int // in seconds; negative means no limit
+	}
+	HostConfig struct {
+		NetworkMode     string
+		PortBindings    map[string][]Binding
+		PublishAllPorts bool
+	}
+	NetworkSettings struct {
+		Ports map[string][]Binding // by a key such as "8080/tcp"
+	}
+
+	// Process is the identity of its main process. It is "" if that has ended, even while Docker still
+	// reports the container as running.
+	Process     string            `json:"-"`
+	ImageLabels map[string]string `json:"-"`
+	// ImageGone means that the image was deleted, so ImageLabels are not known.
+	ImageGone bool `json:"-"`
+	// Signals has when Docker last sent each signal to the container, by its number.
+	Signals map[int]time.Time `json:"-"`
+	// Offer is the result of Read.
+	Offer Offer `json:"-"`
+}
+
+// Binding is a port of the host.
+type Binding struct{ HostIP, HostPort string }
+
+// StatusCreated is the status of a container that has never run.
+const StatusCreated = "created"
+
+// ShortName returns the name as 'docker ps' shows it.
+func (c *Container) ShortName() string { return strings.TrimPrefix(c.Name, "/") }
+
+// Problem returns why the container must get no traffic, or "". planned means that an operator has
+// caused that.
+func (c *Container) Problem(now time.Time) (problem string, planned bool) {
+	ended := c.Process == ""
+	health := c.State.Health.Status
+	switch {
+	case c.State.Status == StatusCreated:
+		return "the container has not started", true
+	case ended && c.stoppingAt(c.State.FinishedAt), !ended && c.stoppingAt(now):
+		// Other agents keep the first output of a status, so the text must still be true after the exit.
+		return "the container was stopped", true
+	case ended && c.State.Pid != 0:
+		return "the container has exited", false // Docker does not know that yet
+	case ended:
+		return fmt.Sprintf("the container has exited with code %d", c.State.ExitCode), false
+	case c.State.Status == "paused":
+		return "the container is paused", true
+	case health == "starting":
+		return "the HEALTHCHECK has not passed yet", false
+	case health == "unhealthy":
+		return "the HEALTHCHECK fails", false
+	}
+	return "", false
+}
+
+const (
+	defaultStopTimeout = 10 * time.Second // as in Docker
+	// killTime is how long after the stop timeout Docker's SIGKILL may take.
+	killTime = 5 * time.Second
+)
+
+// SigKill is the number of SIGKILL.
+const SigKill = 9
+
+// Numbers of other signals on Linux.
+const (
+	sigInt    = 2
+	sigTerm   = 15
+	sigRTFrom = 34
+	sigRTTo   = 64
+)
+
+// stoppingAt reports whether the last run of the container has got a stop signal, and its stop timeout
+// has not ended at a time. A container that outlives the timeout has ignored the signal.
+func (c *Container) stoppingAt(at time.Time) bool {
+	if len(c.Signals) == 0 {
+		return false
+	}
+	timeout := defaultStopTimeout
+	if c.Config.StopTimeout != nil {
+		timeout = time.Duration(*c.Config.StopTimeout) * time.Second
+	}
+
+	// Other signals usually ask for a reload. So may SIGQUIT: Java prints its threads.
+	stopSignals := []int{sigInt, SigKill, sigTerm, cmp.Or(signalNumber(c.Config.StopSignal), sigTerm)}
+	return slices.ContainsFunc(stopSignals, func(signal int) bool {
+		sent := c.Signals[signal]
+		return sent.After(c.State.StartedAt) && (timeout < 0 || at.Before(sent.Add(timeout+killTime)))
+	})
+}
+
+// signalNames are those of Linux, from the number 1 on.
+const signalNames = "HUP INT QUIT ILL TRAP ABRT BUS FPE KILL USR1 SEGV USR2 PIPE ALRM TERM STKFLT " +
+	"CHLD CONT STOP TSTP TTIN TTOU URG XCPU XFSZ VTALRM PROF WINCH IO PWR SYS"
+
+// signalNumber reads a STOPSIGNAL, such as 3, SIGQUIT or RTMIN+3. It returns 0 for another text.
+func signalNumber(text string) int {
+	if number, err := strconv.Atoi(text); err == nil {
+		return number
+	}
+	name := strings.TrimPrefix(strings.ToUpper(text), "SIG")
+	for prefix, base := range map[string]int{"RTMIN": sigRTFrom, "RTMAX": sigRTTo} {
+		if rest, found := strings.CutPrefix(name, prefix); found {
+			offset, _ := strconv.Atoi(rest) // 0 if there is none
+			return base + offset
+		}
+	}
+	return slices.Index(strings.Fields(signalNames), name) + 1
+}

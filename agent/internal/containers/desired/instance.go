@@ -1,0 +1,89 @@
+package desired
+
+import (
+	"encoding/json"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/gossip/gossip/agent/internal/registry/definition"
+	"github.com/gossip/gossip/agent/service"
+)
+
+// idPrefix begins the ID of each instance, which is docker:CONTAINER:PORT.
+const idPrefix = "docker:"
+
+// reportTTL is how long the watcher may be silent until 'gossip status' warns. An agent of 0.10.0 has
+// no process check, and makes the instance critical after that time.
+const reportTTL = "1m"
+
+// Instance is what a container publishes for one port.
+type Instance struct {
+	ID, Name string
+	Address  string // "" is that of the member
+	Port     uint16 // of the host; 0 if there is none
+	Tags     []string
+	Meta     map[string]string
+	// Refused is why the instance stays critical, or "".
+	Refused string
+	// Definition is the JSON for the agent.
+	Definition string
+}
+
+// define sets the Definition. portCheck may be nil.
+func (i *Instance) define(portCheck map[string]any) {
+	checks := []map[string]any{{"id": definition.ContainerCheckID(i.ID), "name": "container", "ttl": reportTTL}}
+	if portCheck != nil {
+		portCheck["id"] = service.DefaultCheck(i.ID, i.Name).ID
+		checks = append(checks, portCheck)
+	}
+	text, _ := json.Marshal(map[string]any{ // these types cannot fail
+		"id": i.ID, "name": i.Name, "address": i.Address, "port": i.Port, "tags": i.Tags, "meta": i.Meta, "checks": checks,
+	})
+	i.Definition = string(text)
+}
+
+// validate returns the error with which the agent would refuse the Definition.
+func (i *Instance) validate() error {
+	var object map[string]any
+	if err := json.Unmarshal([]byte(i.Definition), &object); err != nil {
+		return err
+	}
+	const strict = true
+	_, err := definition.ServiceFromObject(object, strict)
+	return err
+}
+
+// Refuse returns the instance without what its labels have added, so that it can show the reason.
+func (i Instance) Refuse(reason string) Instance {
+	i.Refused = reason
+	i.Tags = nil
+	i.Meta = map[string]string{definition.ProcessMeta: i.Meta[definition.ProcessMeta]}
+	i.define(nil)
+	return i
+}
+
+// IsRegisteredAs reports whether the agent has this instance, for the same process and port.
+func (i *Instance) IsRegisteredAs(registered service.Instance) bool {
+	sameProcess := i.Meta[definition.ProcessMeta] == registered.Meta[definition.ProcessMeta]
+	return sameProcess && i.Port == registered.Port && i.hasLabelsOf(registered)
+}
+
+// hasLabelsOf reports whether a registered instance has the same name, tags and meta, apart from the process.
+func (i *Instance) hasLabelsOf(registered service.Instance) bool {
+	meta := maps.Clone(i.Meta)
+	meta[definition.ProcessMeta] = registered.Meta[definition.ProcessMeta]
+	return i.Name == registered.Name && slices.Equal(i.Tags, registered.Tags) && maps.Equal(meta, registered.Meta)
+}
+
+// Owns reports whether the watcher has registered an instance.
+func Owns(registered service.Instance) bool {
+	_, hasProcess := registered.Meta[definition.ProcessMeta]
+	return hasProcess && strings.HasPrefix(registered.ID, idPrefix)
+}
+
+// ContainerOf returns the name of the container in the ID of an instance.
+func ContainerOf(id string) string {
+	name, _, _ := strings.Cut(strings.TrimPrefix(id, idPrefix), ":")
+	return name
+}

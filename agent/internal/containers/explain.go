@@ -1,0 +1,150 @@
+package containers
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/gossip/gossip/agent/client"
+	"github.com/gossip/gossip/agent/internal/containers/desired"
+	"github.com/gossip/gossip/agent/internal/registry/definition"
+	"github.com/gossip/gossip/agent/internal/system/docker"
+	"github.com/gossip/gossip/agent/service"
+	"github.com/gossip/gossip/agent/x/suggest"
+)
+
+// Values of Row.Status, besides the statuses of instances.
+const (
+	StatusSkipped      = "skipped"      // the container needs no instance
+	StatusUnregistered = "unregistered" // it needs one, and the agent lacks that
+)
+
+// Row explains one instance of a container, or why the container has none.
+type Row struct {
+	Container string `json:"container"`
+	Service   string `json:"service,omitempty"`
+	ID        string `json:"id,omitempty"`
+	Address   string `json:"address,omitempty"`
+	Port      uint16 `json:"port,omitempty"`
+	Status    string `json:"status"`
+	Drain     bool   `json:"drain,omitempty"`
+	Reason    string `json:"reason,omitempty"`
+}
+
+// Explain compares all containers with the instances of the agent, and changes nothing. The rows are sorted.
+func Explain(ctx context.Context, agent *client.Client, dial docker.Dial) ([]Row, error) {
+	member, err := memberAddress(ctx, agent)
+	if err != nil {
+		return nil, err
+	}
+	v := newInventory(dial, member)
+	defer v.docker.Close()
+	unlabelled, err := v.list(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", errDocker, err)
+	}
+	failures := map[string]error{} // by the ID of the container
+	for _, id := range slices.Collect(maps.Keys(v.outdated)) {
+		failures[id] = v.inspect(ctx, id)
+	}
+
+	services, err := agent.Services(ctx)
+	if err != nil {
+		return nil, err
+	}
+	host := hostOf(services, time.Now())
+	targets := desired.Targets(v.all(), host, time.Now())
+
+	rows := []Row{}
+	explained := map[string]bool{} // by the ID of the container
+	for id, t := range targets {
+		explained[t.Container.ID] = true
+		rows = append(rows, targetRow(t, host.Registered[id]))
+	}
+	for id, registered := range host.Registered {
+		if _, wanted := targets[id]; !wanted {
+			row := instanceRow(desired.ContainerOf(id), registered)
+			row.Reason = "no container asks for this instance; " + watcherAdvice()
+			rows = append(rows, row)
+		}
+	}
+	for id, c := range v.containers {
+		rows = append(rows, skippedRows(c, host, explained[id], failures[id])...)
+	}
+	for _, name := range unlabelled {
+		rows = append(rows, Row{Container: name, Status: StatusSkipped, Reason: desired.NoName})
+	}
+
+	slices.SortFunc(rows, func(a, b Row) int {
+		return cmp.Or(strings.Compare(a.Container, b.Container), strings.Compare(a.ID, b.ID), strings.Compare(a.Service, b.Service))
+	})
+	return rows, nil
+}
+
+func watcherAdvice() string {
+	return "if that lasts, run '" + suggest.Command("gossip containers on") + "', and see 'sudo journalctl -u gossip-containers'"
+}
+
+func instanceRow(container string, i service.Instance) Row {
+	return Row{
+		Container: container,
+		Service:   i.Name,
+		ID:        i.ID,
+		Address:   i.Address,
+		Port:      i.Port,
+		Status:    string(i.Status),
+		Drain:     i.Drain,
+		Reason:    i.Output,
+	}
+}
+
+// targetRow explains a target. registered is the zero value if the agent lacks it.
+func targetRow(t desired.Target, registered service.Instance) Row {
+	i := t.Instance
+	if i == nil || (registered.ID != "" && registered.Meta[definition.ProcessMeta] == t.Container.Process) {
+		return instanceRow(t.Container.ShortName(), registered)
+	}
+	return Row{
+		Container: t.Container.ShortName(),
+		Service:   i.Name,
+		ID:        i.ID,
+		Address:   i.Address,
+		Port:      i.Port,
+		Status:    StatusUnregistered,
+		Reason:    cmp.Or(i.Refused, "the watcher has not registered it; "+watcherAdvice()),
+	}
+}
+
+// skippedRows explains the services of a container that the host's files define, or else why a
+// container has no target. failure is the error of its inspection.
+func skippedRows(c *desired.Container, host desired.Host, hasTarget bool, failure error) (rows []Row) {
+	row := Row{Container: c.ShortName(), Status: StatusSkipped}
+	for _, i := range c.Offer.Instances {
+		if host.Defines(i.Name) {
+			row.Service = i.Name
+			row.Reason = "a configuration file of this host defines the service"
+			rows = append(rows, row)
+		}
+	}
+	if hasTarget || len(rows) > 0 {
+		return rows
+	}
+
+	switch {
+	case failure != nil:
+		row.Status = StatusUnregistered
+		row.Reason = "cannot inspect it: " + failure.Error()
+	case c.Offer.Skipped != "":
+		row.Reason = c.Offer.Skipped
+	case c.Process == "":
+		row.Reason = "it does not run"
+	default:
+		row.Status = StatusUnregistered
+		row.Reason = desired.ImageGone
+	}
+	return []Row{row}
+}

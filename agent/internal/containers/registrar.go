@@ -1,0 +1,233 @@
+package containers
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"regexp"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/client"
+	"github.com/gossip/gossip/agent/internal/containers/desired"
+	"github.com/gossip/gossip/agent/service"
+	"github.com/gossip/gossip/agent/x/agentstatus"
+)
+
+// ErrOldAgent means that the agent has no process check, so a reused port would get requests.
+var ErrOldAgent = errors.New("the agent is too old for containers; upgrade it to gossip 0.11.0 or later, and restart it")
+
+// CheckAgent returns an error unless the agent accepts a watcher on this connection.
+func CheckAgent(ctx context.Context, agent *client.Client) error {
+	_, err := agent.ContainersReport(ctx, api.ContainersReportRequest{})
+	if errors.Is(err, client.ErrUnsupported) {
+		return ErrOldAgent
+	}
+	return err
+}
+
+// memberAddress returns the address that the agent advertises.
+func memberAddress(ctx context.Context, agent *client.Client) (netip.Addr, error) {
+	status, err := agentstatus.Read(ctx, agent)
+	if err != nil {
+		return netip.Addr{}, err
+	}
+	members, err := agent.MembersFiltered(ctx, api.MembersFilteredRequest{Name: regexp.QuoteMeta(status.Name), NoServices: true})
+	if err != nil {
+		return netip.Addr{}, err
+	}
+	for _, m := range members {
+		if addr, valid := netip.AddrFromSlice(m.Addr); valid && m.Name == status.Name {
+			return addr.Unmap(), nil
+		}
+	}
+	return netip.Addr{}, errors.New("the agent has no address yet")
+}
+
+// hostOf returns the services of an agent as package desired needs them.
+func hostOf(services []api.LocalService, since time.Time) desired.Host {
+	h := desired.Host{Registered: map[string]service.Instance{}, Since: since}
+	for _, s := range services {
+		if s.Configured {
+			h.Configured = append(h.Configured, s.Name)
+		} else if desired.Owns(s.Instance) {
+			h.Registered[s.ID] = s.Instance
+		}
+	}
+	return h
+}
+
+// registrar makes the registrations of the agent equal to the targets. It lasts for one connection, and
+// remembers what it has sent on that, so that a change of one container costs only its own requests.
+type registrar struct {
+	agent *client.Client
+	log   hclog.Logger
+	host  desired.Host
+
+	// All three are by the ID of the instance.
+	sent     map[string]string // the definition
+	rejected map[string]string // why the agent has not accepted it
+	reported map[string]api.ContainerState
+}
+
+func newRegistrar(agent *client.Client, log hclog.Logger, since time.Time) *registrar {
+	return &registrar{
+		agent:    agent,
+		log:      log,
+		host:     desired.Host{Since: since},
+		sent:     map[string]string{},
+		rejected: map[string]string{},
+		reported: map[string]api.ContainerState{},
+	}
+}
+
+// load reads the registrations of the agent.
+func (r *registrar) load(ctx context.Context) error {
+	services, err := r.agent.Services(ctx)
+	if err != nil {
+		return err
+	}
+	r.host = hostOf(services, r.host.Since)
+	return nil
+}
+
+// reload is load, and makes apply repeat each registration that the agent has lost or rejected.
+func (r *registrar) reload(ctx context.Context) error {
+	if err := r.load(ctx); err != nil {
+		return err
+	}
+	for id := range r.sent {
+		if _, registered := r.host.Registered[id]; !registered || r.rejected[id] != "" {
+			r.forget(id)
+		}
+	}
+	return nil
+}
+
+func (r *registrar) forget(id string) {
+	delete(r.sent, id)
+	delete(r.rejected, id)
+	delete(r.reported, id)
+}
+
+// apply sends what differs from the targets. With reportAll, it also repeats the unchanged states.
+func (r *registrar) apply(ctx context.Context, targets map[string]desired.Target, reportAll bool) error {
+	// New problems go first, because a registration waits for the disk.
+	changed := func(s api.ContainerState) bool { return s != r.reported[s.ID] }
+	newProblems := r.states(targets, func(s api.ContainerState) bool { return s.Problem != "" && changed(s) })
+	if len(newProblems) > 0 {
+		if err := r.report(ctx, newProblems); err != nil {
+			return err
+		}
+	}
+
+	for id := range r.host.Registered {
+		if _, wanted := targets[id]; !wanted {
+			if err := r.deregister(ctx, id); err != nil {
+				return err
+			}
+		}
+	}
+	for id, t := range targets {
+		if t.Instance != nil && r.sent[id] != t.Instance.Definition {
+			if err := r.register(ctx, *t.Instance); err != nil {
+				return err
+			}
+		}
+	}
+
+	states := r.states(targets, func(s api.ContainerState) bool { return reportAll || changed(s) })
+	if len(states) == 0 && !reportAll {
+		return nil
+	}
+	return r.report(ctx, states)
+}
+
+// states returns the selected states of the registered targets.
+func (r *registrar) states(targets map[string]desired.Target, selected func(api.ContainerState) bool) (list []api.ContainerState) {
+	for id, t := range targets {
+		if reason := r.rejected[id]; reason != "" {
+			t.State.Problem = reason
+		}
+		if _, registered := r.host.Registered[id]; registered && !t.Unknown && selected(t.State) {
+			list = append(list, t.State)
+		}
+	}
+	return list
+}
+
+func (r *registrar) report(ctx context.Context, states []api.ContainerState) error {
+	resp, err := r.agent.ContainersReport(ctx, api.ContainersReportRequest{States: states})
+	if err != nil {
+		return err
+	}
+	r.host.Configured = resp.Configured
+	for _, s := range states {
+		r.reported[s.ID] = s
+	}
+	for _, id := range resp.Unknown { // an operator has deleted or replaced it
+		delete(r.host.Registered, id)
+		r.forget(id)
+	}
+	return nil
+}
+
+// register registers an instance. If the agent rejects it, an instance without its labels shows why.
+func (r *registrar) register(ctx context.Context, i desired.Instance) error {
+	r.forget(i.ID)
+	rejection, err := r.send(ctx, i)
+	if rejection != "" {
+		r.rejected[i.ID] = "the agent has rejected the instance: " + rejection
+		i.Port = 0 // so that this form never counts as the registration of the whole one
+		_, err = r.send(ctx, i.Refuse(rejection))
+	}
+	if err == nil {
+		r.sent[i.ID] = i.Definition
+	}
+	return err
+}
+
+// send returns the text of the agent if that has not registered an instance.
+func (r *registrar) send(ctx context.Context, i desired.Instance) (rejection string, err error) {
+	_, err = r.agent.ServiceRegister(ctx, api.ServiceRegisterRequest{Definition: []byte(i.Definition), ReplaceChecks: true})
+	if err == nil {
+		r.log.Info("registered", "id", i.ID, "service", i.Name, "port", i.Port)
+		r.host.Registered[i.ID] = service.Instance{ID: i.ID, Name: i.Name, Port: i.Port, Tags: i.Tags, Meta: i.Meta}
+		return "", nil
+	}
+	if !concernsRequest(err) {
+		return "", fmt.Errorf("register %s: %w", i.ID, err)
+	}
+
+	// An agent with a full disk returns an error, although the change is in effect.
+	r.log.Warn("the agent reports an error for a registration", "id", i.ID, "err", err)
+	rejection = err.Error()
+	if err := r.load(ctx); err != nil || i.IsRegisteredAs(r.host.Registered[i.ID]) {
+		return "", err
+	}
+	return rejection, nil
+}
+
+// deregister deletes an instance. After an error of the agent, the next load shows whether it is gone.
+func (r *registrar) deregister(ctx context.Context, id string) error {
+	delete(r.host.Registered, id)
+	r.forget(id)
+	switch err := r.agent.ServiceDeregister(ctx, id); {
+	case err == nil:
+		r.log.Info("deregistered", "id", id)
+	case concernsRequest(err):
+		r.log.Warn("the agent reports an error for a deregistration", "id", id, "err", err)
+	default:
+		return fmt.Errorf("deregister %s: %w", id, err)
+	}
+	return nil
+}
+
+// concernsRequest reports whether an error is about one request, so that others can still succeed.
+func concernsRequest(err error) bool {
+	_, answered := errors.AsType[*client.RemoteError](err)
+	return answered && !errors.Is(err, client.ErrAuth)
+}
