@@ -2,11 +2,13 @@ package desired
 
 import (
 	"encoding/json"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
 
 	"github.com/gossip/gossip/agent/internal/registry/definition"
+	"github.com/gossip/gossip/agent/internal/system/phrase"
 	"github.com/gossip/gossip/agent/service"
 )
 
@@ -16,6 +18,13 @@ const idPrefix = "docker:"
 // reportTTL is how long the watcher may be silent until 'gossip status' warns. An agent of 0.10.0 has
 // no process check, and makes the instance critical after that time.
 const reportTTL = "1m"
+
+// Limits in bytes. The agent closes the connection for a request above 1 MiB, so one huge label would
+// stop the watcher.
+const (
+	maxDefinition = 512 << 10
+	maxReason     = 512
+)
 
 // Instance is what a container publishes for one port.
 type Instance struct {
@@ -45,6 +54,9 @@ func (i *Instance) define(portCheck map[string]any) {
 
 // validate returns the error with which the agent would refuse the Definition.
 func (i *Instance) validate() error {
+	if len(i.Definition) > maxDefinition {
+		return fmt.Errorf("together they have over %d KiB", maxDefinition>>10)
+	}
 	var object map[string]any
 	if err := json.Unmarshal([]byte(i.Definition), &object); err != nil {
 		return err
@@ -56,7 +68,7 @@ func (i *Instance) validate() error {
 
 // Refuse returns the instance without what its labels have added, so that it can show the reason.
 func (i Instance) Refuse(reason string) Instance {
-	i.Refused = reason
+	i.Refused = phrase.Cut(reason, maxReason)
 	i.Tags = nil
 	i.Meta = map[string]string{definition.ProcessMeta: i.Meta[definition.ProcessMeta]}
 	i.define(nil)
