@@ -135,6 +135,9 @@ var notScaled = map[string][]string{
 		"agent", "init", "reload", "service init", "service install", "service keygen",
 		"resolve", "dns check", "dns snippet",
 	},
+	"needs the Docker or systemd of its own host": {
+		"containers ls", "containers off", "containers on", "containers watch",
+	},
 	"runs until it is interrupted": {"monitor", "kv watch", "dns serve"},
 	"sends one order, and needs another store or site": {
 		"cluster adopt", "cluster found", "cluster merge", "sites accept", "sites rm",
