@@ -109,14 +109,20 @@ func (j *journey) usesContainers(count int, version string) {
 // until then.
 func (j *journey) awaitAnswers(want ...string) {
 	j.Helper()
-	slices.Sort(want)
 	poll(j.T, func() error {
 		j.noneFailed(j.load.until(time.Now()))
-		list := j.load.until(time.Now().Add(time.Second))
-		j.noneFailed(list)
-		if got := slices.Sorted(maps.Keys(list.bodies())); !slices.Equal(got, want) {
-			return fmt.Errorf("the answers are %q, want %q", got, want)
-		}
-		return nil
+		return j.nextAnswers(want)
 	})
+}
+
+// nextAnswers returns an error unless the next second has exactly these answers. No request may fail.
+func (j *journey) nextAnswers(want []string) error {
+	j.Helper()
+	list := j.load.until(time.Now().Add(time.Second))
+	j.noneFailed(list)
+	slices.Sort(want)
+	if got := slices.Sorted(maps.Keys(list.bodies())); !slices.Equal(got, want) {
+		return fmt.Errorf("the answers are %q, want %q", got, want)
+	}
+	return nil
 }

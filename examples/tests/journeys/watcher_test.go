@@ -109,7 +109,9 @@ func (w watcher) keepsAnswers(period time.Duration, want ...string) {
 	w.Helper()
 	w.noneFailed(w.load.until(time.Now()))
 	for end := time.Now().Add(period); time.Now().Before(end); {
-		w.answeredBy(w.load.until(time.Now().Add(time.Second)), want...)
+		if err := w.nextAnswers(want); err != nil {
+			w.Error(err)
+		}
 	}
 }
 
@@ -136,7 +138,7 @@ func (w watcher) labels() {
 	// Nothing listens at port 8081, although Docker's proxy accepts connections.
 	const list = `gossip service ls -all | awk '$1 == "web-1" {print $2, $4, /passing/ ? "passing" : "critical"}' | sort | paste -sd,`
 	w.await(edge, `echo "[$(`+list+`)]" | sed 's/own :[0-9]*/own/'`, "[dual :9007 passing,host :9005 passing,meta :9001 passing,"+
-		"own passing,ports-8080 :9002 passing,ports-8081 :9003 critical,six [fd00::11]:9008 passing]")
+		"own passing,ports-8080 :9002 passing,ports-8081 :9003 critical,six fd00::11:9008 passing]")
 	w.await(edge, "curl -fsS http://host.service.gossip:9005/ http://dual.service.gossip:9007/", "host dual")
 	w.await(edge, "dig +short AAAA six.service.gossip", "fd00::11")
 
