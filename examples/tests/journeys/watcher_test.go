@@ -170,7 +170,7 @@ func (w watcher) badLabels() {
 		w.has(b.container, "critical", b.reason)
 		w.explains(b.container, b.reason)
 	}
-	w.await(edge, "gossip status", "is refused")
+	w.await(edge, "! gossip status", "is refused")
 	w.awaitAnswers("good", "stable")
 	w.keepsAnswers(2*time.Second, "good", "stable")
 }
@@ -320,7 +320,8 @@ func (w watcher) off() {
 func (w watcher) downgrade() {
 	w.start("old", ofShop)
 	w.awaitAnswers("old", "stable")
-	w.run(web1, "cp /usr/bin/gossip present")
+	w.run(web1, `cp /usr/bin/gossip present
+		sudo sed -i 's/^default_level = .*/default_level = "read"/' /etc/gossip/agent.d/00-cluster.hcl`) // as docs/upgrade.md says
 	w.installVersion(w.last, web1)
 	w.isOff("old")
 	w.await(web1, "! sudo ./present containers on", "too old")
