@@ -27,6 +27,9 @@ docker rm base`
 // ofShop has the options of a container that gets the load.
 const ofShop = "-p 8080 -l SERVICE_NAME=shop -l SERVICE_CHECK_HTTP=/health -l SERVICE_TAGS=route=shop.example.com"
 
+// flapping is in the JSON of an instance that is damped.
+const flapping = `"flapping": true`
+
 // spreadTime is how long after a stop signal or an exit a container may still get requests.
 const spreadTime = 2 * time.Second
 
@@ -227,7 +230,10 @@ func (w watcher) restarts() {
 			w.Errorf("the container got requests only %.1f s after its restart", took.Seconds())
 		}
 	}
-	w.run(edge, "gossip service ls -all | { ! grep -i 'flapping\\|damped'; }")
+	w.has("quick", "passing")
+	if list := w.run(edge, "gossip service ls -all -format json"); strings.Contains(list, flapping) {
+		w.Errorf("an instance is damped: %s", list)
+	}
 
 	w.run(web1, "docker stop busy")
 	w.has("busy", "critical", "was stopped")
@@ -247,7 +253,7 @@ func (w watcher) crashes() {
 	w.run(web1, loop+"--name early -l SERVICE_NAME=early server busybox false")
 	w.run(web1, loop+"--name late -l SERVICE_NAME=late -l SERVICE_CHECK_INTERVAL=1s server sh -c 'named & busybox sleep 2; exit 1'")
 	w.has("early", "critical")
-	w.await(edge, "gossip why -service late", "flapping")
+	w.await(edge, "gossip service ls -all -format json late", flapping)
 	w.has("crash", "critical")
 }
 
