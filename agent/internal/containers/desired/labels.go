@@ -11,13 +11,11 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent/internal/registry/definition"
+	"github.com/gossip/gossip/agent/service"
 )
 
 // The labels are those of Registrator: SERVICE_KEY for all ports, and SERVICE_PORT_KEY for one.
 const labelPrefix = "SERVICE_"
-
-// preferZoneMeta is the only key of gossip's own meta that a label may set.
-const preferZoneMeta = "gossip-prefer-zone"
 
 // invalidName is the service of an instance whose own name is refused. So 'gossip status' shows the
 // mistake, and no real service gets a critical instance.
@@ -197,8 +195,8 @@ func (i *Instance) addTagsAndMeta(all labels) error {
 		case strings.HasPrefix(key, "check_"):
 			err = errors.New("use only CHECK_HTTP, CHECK_HTTPS, CHECK_TCP, CHECK_GRPC, CHECK_INTERVAL and CHECK_TIMEOUT; " +
 				"for a command, give the container a HEALTHCHECK")
-		case key != preferZoneMeta && (strings.HasPrefix(key, "gossip-") || strings.HasPrefix(key, "gossip_")):
-			err = errors.New("of gossip's own keys, a label may set only " + preferZoneMeta + ", with hyphens")
+		case key != service.MetaPreferZone && (strings.HasPrefix(key, "gossip-") || strings.HasPrefix(key, "gossip_")):
+			err = errors.New("of gossip's own keys, a label may set only " + service.MetaPreferZone + ", with hyphens")
 		default:
 			i.Meta[key] = l.value
 			err = validatePart(definition.Service{Meta: map[string]string{key: l.value}})

@@ -151,6 +151,7 @@ func TestRefusals(t *testing.T) {
 		{"CHECK_TIMEOUT=-1s", onePort, refused + "CHECK_TIMEOUT is refused: expected a time"},
 		{"GOSSIP-PROCESS=1:1:boot", onePort, refused + "GOSSIP-PROCESS is refused: of gossip's own keys"},
 		{"GOSSIP_PREFER_ZONE=1", onePort, refused + "GOSSIP_PREFER_ZONE is refused: of gossip's own keys"},
+		{"GOSSIP-PREFER-ZONE=a", onePort, "80 shop :3000 ! the labels are not valid: "},
 		{"A.B=1;TAGS=route=shop", onePort, refused + `A.B is refused: key "a.b" must be`},
 		{"TAGS=a\nb", onePort, refused + "TAGS is refused: tag 1:"},
 		{manyKeys.String(), onePort, "80 shop :3000 ! the labels are not valid:"},
