@@ -39,7 +39,8 @@ func TestDocumentedCommands(t *testing.T) {
 					}
 				}
 				for _, m := range documented.FindAllStringSubmatch(line, -1) {
-					args := strings.Fields(m[2])
+					own, _, _ := strings.Cut(m[2], " -- ") // the rest is for another program
+					args := strings.Fields(own)
 					command := []string{m[1], args[0]}
 					if len(args) > 1 && (slices.Contains([]string{"dns", "failover", "kv", "rollout", "service", "token"}, args[0]) || args[1] == "init") {
 						command = append(command, args[1])
