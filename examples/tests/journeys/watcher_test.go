@@ -296,10 +296,15 @@ func (w watcher) restartsOfDocker() {
 	w.keepsAnswers(3*time.Second, "back", "stable")
 	w.await(web1, "systemctl show -P ActiveState docker.socket docker | xargs", "active inactive")
 
+	// The check of the port can fail for a moment while Docker starts. The other two must not.
+	const failures = `sudo journalctl -u gossip | grep -cE 'check=(container|gossip-process):docker:back:.* to=critical'`
+	before := w.run(web1, failures)
 	w.run(web1, "sudo systemctl start docker")
-	w.keepsAnswers(3*time.Second, "back", "stable")
 	w.start("new", ofShop)
 	w.awaitAnswers("back", "new", "stable")
+	if w.run(web1, failures) != before {
+		w.Error("the start of Docker has made a container critical that kept running")
+	}
 }
 
 // isOff checks that web-1 has no instances and no watcher, while a container still runs.
