@@ -341,13 +341,19 @@ type Load struct {
 
 // StartLoad starts the clients, which keep cookies. They send POST requests, because Go repeats
 // idempotent requests on closed connections.
-func StartLoad(t testing.TB, addr string) *Load {
+func StartLoad(t testing.TB, addr string) *Load { return startLoad(t, addr, true) }
+
+// StartLoadOnNewConnections is StartLoad without reused connections. Use it while nginx reloads: nginx
+// then closes its idle connections, whatever its files say, and a POST may just use one.
+func StartLoadOnNewConnections(t testing.TB, addr string) *Load { return startLoad(t, addr, false) }
+
+func startLoad(t testing.TB, addr string, someReuse bool) *Load {
 	ctx, cancel := context.WithCancel(context.Background())
 	l := &Load{stop: cancel}
 	for i := range 6 {
 		jar, _ := cookiejar.New(nil)
 		client := &http.Client{
-			Transport: &http.Transport{DisableKeepAlives: i%2 == 0},
+			Transport: &http.Transport{DisableKeepAlives: !someReuse || i%2 == 0},
 			Timeout:   10 * time.Second,
 			Jar:       jar,
 		}

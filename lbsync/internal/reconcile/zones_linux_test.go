@@ -33,10 +33,11 @@ func TestUpdateOfTheOnlyInstanceOfAZone(t *testing.T) {
 	for name, tt := range map[string]struct {
 		start  func(testing.TB) *lbtest.Balancer
 		target string
+		load   func(testing.TB, string) *lbtest.Load
 	}{
-		"haproxy": {lbtest.HAProxy, runtimeTarget},
-		"slots":   {lbtest.HAProxy, slots},
-		"nginx":   {lbtest.Nginx, nginxTarget},
+		"haproxy": {lbtest.HAProxy, runtimeTarget, lbtest.StartLoad},
+		"slots":   {lbtest.HAProxy, slots, lbtest.StartLoad},
+		"nginx":   {lbtest.Nginx, nginxTarget, lbtest.StartLoadOnNewConnections},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -55,7 +56,7 @@ func TestUpdateOfTheOnlyInstanceOfAZone(t *testing.T) {
 					}
 				}()
 			}
-			load := lbtest.StartLoad(t, s.lb.Addr)
+			load := tt.load(t, s.lb.Addr)
 			s.update("a", func() { s.servedBy("b", "c") })
 			s.servedBy("a")
 			if name != "slots" { // an unused slot is no backup, so this would reload
