@@ -33,6 +33,8 @@ func TestContainerChecks(t *testing.T) {
 		n.is(service.Critical)
 		n.restartAfter(0)
 		n.is(service.Critical)
+		n.lock.Lock()
+		defer n.lock.Unlock()
 		if n.statuses[service.Passing] {
 			n.t.Error("the instance has passed")
 		}
@@ -55,6 +57,8 @@ func TestContainerChecks(t *testing.T) {
 			n.t.Helper()
 			n.is(service.Critical) // for its process
 			c := containerCheck(n)
+			n.lock.Lock()
+			defer n.lock.Unlock()
 			if c.Result.Status != service.Passing || n.instances[0].Detail.Unwatched != unwatched {
 				n.t.Errorf("got %+v and %+v, want unwatched %t", c.Result, n.instances[0].Detail, unwatched)
 			}
