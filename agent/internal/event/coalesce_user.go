@@ -36,10 +36,12 @@ func newUserHold(periods Periods) userHold {
 }
 
 // add holds e, or drops it if a newer, equal event is held. It returns false if e must be passed on
-// at once: it is not coalesced, or it is replayed in its turn.
+// at once: it is not coalesced, or this agent has missed it and it is its turn.
 func (h *userHold) add(now time.Time, e *User) bool {
-	replayedInTurn := e.Replayed && e.LTime < e.Missing
-	if h.periods.Quantum <= 0 || !e.Coalesce || replayedInTurn {
+	// An exchange of state can also overtake the gossip of an event that was sent just now.
+	age := now.Sub(time.UnixMilli(int64(e.Sent)))
+	missed := e.Replayed && age.Abs() >= h.periods.Quiescent
+	if h.periods.Quantum <= 0 || !e.Coalesce || (missed && e.LTime < e.Missing) {
 		return false
 	}
 
