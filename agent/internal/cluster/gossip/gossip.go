@@ -167,6 +167,7 @@ type Gossip struct {
 	joining   chan struct{} // one join at a time (Serf reference 2.4)
 	// suspicions has the capacity 1; see suspectsMayHaveChanged.
 	suspicions chan struct{}
+	verifying  sync.Map // the names for which verifySuspicion runs
 
 	incarnations mlprivate.IncarnationCache
 	// askForRefutations starts an exchange of state, unless there were too many; see limitAsks.

@@ -103,9 +103,13 @@ func (g *Gossip) verifySuspicion(member string) {
 	if g.piggyback.fanout == 0 { // profiles with Serf's timing
 		return
 	}
+	if _, runs := g.verifying.LoadOrStore(member, true); runs {
+		return
+	}
 
 	unrefuted := func() bool { return slices.Contains(g.list.Suspects(), member) }
 	g.spawn(func() {
+		defer g.verifying.Delete(member)
 		// Within the pause, gossip usually brings the refutation.
 		for life.Sleep(g.running, g.ml.ProbeTimeout) == nil && unrefuted() && g.Slowdown() == 1 {
 			p, known := g.peerList.find(member)
