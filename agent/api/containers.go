@@ -7,6 +7,8 @@ const CommandContainersReport = "x-gossip-containers-report"
 // ContainersReportRequest has the states of some or all containers. It may be empty.
 type ContainersReportRequest struct {
 	States []ContainerState
+	// Failure is what the watcher cannot do at present, or "". With nil, the last one stays.
+	Failure *string `codec:",omitempty"`
 }
 
 // ContainerState is the state of the container of one instance.

@@ -2,7 +2,9 @@ package backend
 
 import (
 	"context"
+	"fmt"
 	"slices"
+	"time"
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/access"
@@ -26,6 +28,9 @@ func (s Session) ContainersReport(_ context.Context, req api.ContainersReportReq
 		}
 	}
 
+	if req.Failure != nil {
+		s.b.watcherFailure.Store(&watcherFailure{text: *req.Failure, reported: time.Now()})
+	}
 	changed, unknown := s.b.cfg.Registry.ReportContainers(req.States)
 	hidden := func(name string) bool { return !s.seesService(name) }
 	resp := api.ContainersReportResponse{
@@ -36,6 +41,27 @@ func (s Session) ContainersReport(_ context.Context, req api.ContainersReportReq
 		return resp, nil
 	}
 	return resp, s.logChange("containers-report", nil, changed...)
+}
+
+// watcherFailure is what the watcher on this host could not do at its last report.
+type watcherFailure struct {
+	text     string
+	reported time.Time
+}
+
+// examineOwnWatcher reports the failure of the watcher on this host, unless that has become silent.
+func (b *Backend) examineOwnWatcher() []api.Finding {
+	f := b.watcherFailure.Load()
+	if f == nil || f.text == "" || time.Since(f.reported) > time.Minute {
+		return nil
+	}
+	return []api.Finding{{
+		Check:  "services",
+		Level:  api.LevelWarn,
+		Code:   codes.ContainersFailing,
+		Text:   fmt.Sprintf("the watcher of containers keeps trying, but %.300s", f.text),
+		Remedy: "see `" + suggest.Command("gossip containers ls") + "`",
+	}}
 }
 
 // examineWatchers reports the live members whose containers have had no report for a minute.

@@ -19,6 +19,7 @@ import (
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/client"
 	"github.com/gossip/gossip/agent/internal/simulation/harness"
+	"github.com/gossip/gossip/agent/internal/system/codes"
 )
 
 // host has a real agent, a watcher, and a fakeDocker.
@@ -148,6 +149,22 @@ func (h *host) is(want string) {
 	if got := h.state(); !matches(got, want) {
 		h.t.Fatalf("got %q, want %q", got, want)
 	}
+}
+
+// awaitFailure waits for the text with which the agent warns of a failure of the watcher.
+func (h *host) awaitFailure(want string) {
+	h.t.Helper()
+	warning := func() string {
+		resp, err := h.client.Doctor(h.t.Context(), api.DoctorRequest{Node: "web-1"})
+		h.must(err)
+		for _, f := range resp.Local {
+			if f.Code == codes.ContainersFailing {
+				return f.Text
+			}
+		}
+		return ""
+	}
+	agenttest.Poll(h.t, want, func() bool { return matches(warning(), want) }, warning)
 }
 
 // awaitRequests waits for further requests of a kind. After some of "events", the watcher has handled

@@ -23,7 +23,8 @@ type inventory struct {
 	docker *docker.Client
 	member netip.Addr
 
-	containers map[string]*desired.Container // by ID, as are the next two
+	containers map[string]*desired.Container // by ID, as are the next three
+	failures   map[string]error              // of the last inspection
 	outdated   map[string]bool               // these need an inspection
 	summaries  map[string]string             // see summary.digest
 	images     map[string]map[string]string  // labels by the ID of the image
@@ -34,6 +35,7 @@ func newInventory(dial docker.Dial, member netip.Addr) *inventory {
 		docker:     docker.NewClient(dial),
 		member:     member,
 		containers: map[string]*desired.Container{},
+		failures:   map[string]error{},
 		outdated:   map[string]bool{},
 		summaries:  map[string]string{},
 		images:     map[string]map[string]string{},
@@ -128,6 +130,7 @@ func (v *inventory) add(id, name string) *desired.Container {
 
 func (v *inventory) remove(id string) {
 	delete(v.containers, id)
+	delete(v.failures, id)
 	delete(v.outdated, id)
 	delete(v.summaries, id)
 }
@@ -208,8 +211,10 @@ func (v *inventory) inspect(ctx context.Context, id string) error {
 	}
 	if err != nil {
 		delete(v.summaries, id)
+		v.failures[id] = fmt.Errorf("cannot inspect the container %s: %w", before.ShortName(), err)
 		return err
 	}
+	delete(v.failures, id)
 
 	// After its own restart with live-restore, Docker reports each HEALTHCHECK as starting again.
 	if c.Process == before.Process && c.State.Health.Status == "starting" && before.State.Health.Status != "" {

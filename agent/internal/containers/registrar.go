@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net/netip"
 	"regexp"
 	"time"
@@ -67,10 +68,14 @@ type registrar struct {
 	log   hclog.Logger
 	host  desired.Host
 
-	// All three are by the ID of the instance.
+	// failure is the next report's api.ContainersReportRequest.Failure.
+	failure string
+
+	// All four are by the ID of the instance.
 	sent     map[string]string // the definition
 	rejected map[string]string // why the agent has not accepted it
 	reported map[string]api.ContainerState
+	failures map[string]error // of a deregistration
 }
 
 func newRegistrar(agent *client.Client, log hclog.Logger, since time.Time) *registrar {
@@ -81,6 +86,7 @@ func newRegistrar(agent *client.Client, log hclog.Logger, since time.Time) *regi
 		sent:     map[string]string{},
 		rejected: map[string]string{},
 		reported: map[string]api.ContainerState{},
+		failures: map[string]error{},
 	}
 }
 
@@ -104,10 +110,15 @@ func (r *registrar) reload(ctx context.Context) error {
 			r.forget(id)
 		}
 	}
+	maps.DeleteFunc(r.failures, func(id string, _ error) bool {
+		_, remains := r.host.Registered[id]
+		return !remains
+	})
 	return nil
 }
 
 func (r *registrar) forget(id string) {
+	delete(r.failures, id)
 	delete(r.sent, id)
 	delete(r.rejected, id)
 	delete(r.reported, id)
@@ -160,7 +171,7 @@ func (r *registrar) states(targets map[string]desired.Target, selected func(api.
 }
 
 func (r *registrar) report(ctx context.Context, states []api.ContainerState) error {
-	resp, err := r.agent.ContainersReport(ctx, api.ContainersReportRequest{States: states})
+	resp, err := r.agent.ContainersReport(ctx, api.ContainersReportRequest{States: states, Failure: &r.failure})
 	if err != nil {
 		return err
 	}
@@ -220,6 +231,7 @@ func (r *registrar) deregister(ctx context.Context, id string) error {
 		r.log.Info("deregistered", "id", id)
 	case concernsRequest(err):
 		r.log.Warn("the agent reports an error for a deregistration", "id", id, "err", err)
+		r.failures[id] = fmt.Errorf("cannot deregister %s: %w", id, err)
 	default:
 		return fmt.Errorf("deregister %s: %w", id, err)
 	}

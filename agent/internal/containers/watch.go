@@ -9,7 +9,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"os/exec"
+	"slices"
 	"sync"
 	"time"
 
@@ -221,6 +223,7 @@ func (w *watcher) catchUp(ctx context.Context, events <-chan event) error {
 		reportAll := !outdated && !now.Before(w.nextReport)
 		if reportAll {
 			w.nextReport = now.Add(w.timing.report - w.timing.poll/2)
+			w.registrar.failure = firstFailure(w.inventory.failures, w.registrar.failures)
 		}
 		targets := desired.Targets(w.inventory.all(), w.registrar.host, now)
 		if err := w.registrar.apply(ctx, targets, reportAll); err != nil || !outdated {
@@ -236,4 +239,14 @@ func (w *watcher) catchUp(ctx context.Context, events <-chan event) error {
 		}
 	}
 	return ctx.Err()
+}
+
+// firstFailure returns the text of one failure, always of the same one, or "".
+func firstFailure(groups ...map[string]error) string {
+	for _, failures := range groups {
+		if len(failures) > 0 {
+			return failures[slices.Min(slices.Collect(maps.Keys(failures)))].Error()
+		}
+	}
+	return ""
 }

@@ -245,8 +245,11 @@ func TestOneContainerHarmsNoOther(t *testing.T) {
 		t.Errorf("got %q", got)
 	}
 
+	h.awaitFailure("*cannot inspect the container hanging: *")
+
 	h.locked(func() { hanging.hangs = false })
 	h.await("hanging passing; " + others)
+	h.awaitFailure("")
 }
 
 func TestFilesWinOverLabels(t *testing.T) {

@@ -29,6 +29,9 @@ const (
 	UndoSpace          = "undo-space"
 )
 
+// ContainersFailing means that the watcher of containers on this host cannot follow some container.
+const ContainersFailing = "containers-failing"
+
 // ContainersUnwatched means that the watcher of containers on a member is silent.
 const ContainersUnwatched = "containers-unwatched"
 

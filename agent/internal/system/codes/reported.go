@@ -8,6 +8,7 @@ var InStatus = append([]string{
 	ServiceDown, ServiceHeld, ServiceDegraded, UncheckedInstances, InvalidTags, CheckRedirected,
 	LoopbackInstances, NoHosts, WrongImage, PartDown, OneShotFailed, Tolerated, Drift, NotKnown,
 	HandlerMissing, ReleaseMissing, InstallFailing, RolloutPaused, RollingBack, UndoSpace,
+	ContainersFailing,
 	ContainersUnwatched,
 
 	MembersFailed, MembersFlapping, MembersSilent, MembersOpen,
