@@ -2,6 +2,7 @@ package describe
 
 import (
 	"cmp"
+	"net"
 	"slices"
 	"strconv"
 	"strings"
@@ -111,5 +112,5 @@ func ServiceState(i service.Instance, now time.Time) string {
 
 // Endpoint returns the address and port of an instance.
 func Endpoint(i service.Instance) string {
-	return output.Clean(i.Address) + ":" + strconv.Itoa(int(i.Port))
+	return net.JoinHostPort(output.Clean(i.Address), strconv.Itoa(int(i.Port)))
 }
