@@ -47,6 +47,11 @@ func (c *cluster) routesJourney() {
 	for _, host := range allHosts {
 		c.await(host, "gossip status", "")
 	}
+
+	// Without routes, web gets all requests again.
+	c.run(edge, "sudo gossip-lbsync init haproxy -routes -remove")
+	c.await(outside, "curl -s http://shop.example.com/api/", "404 Not Found")
+	c.observe(threeHosts, "13 | sort", edge)
 }
 
 // newestWorker returns the process ID of the newest worker, which changes with each reload.
