@@ -9,10 +9,16 @@ import (
 // backups. It is for clients that ignore priorities, as HAProxy does. The name is not stored.
 var activeKey = []byte(key("_active"))
 
+// cutActive returns the parent of a key whose first label is _active.
+func cutActive(rel []byte) (parent []byte, ok bool) {
+	parent, ok = bytes.CutSuffix(rel, activeKey)
+	return parent, ok && bytes.HasSuffix(parent, []byte{0}) // another label may end with _active
+}
+
 // lookupActive answers for such a name. ok is false if rel is none.
 func (z *Zone) lookupActive(in *Zone, rel []byte, t Type) (r Result, ok bool) {
-	parent, ok := bytes.CutSuffix(rel, activeKey)
-	if !ok || !bytes.HasSuffix(parent, []byte{0}) { // the label may only end with _active
+	parent, ok := cutActive(rel)
+	if !ok {
 		return r, false
 	}
 	n, stored := in.names.get(parent)

@@ -14,6 +14,7 @@ import (
 //	SERVICE.service               A, AAAA, SRV
 //	TAG.SERVICE.service           A, AAAA, SRV    TAG may contain dots
 //	_SERVICE._TAG.service         SRV             _tcp: all tags; "service" may be missing
+//	_active._SERVICE._TAG.service SRV             the same without unused backups
 //	ADDRESS.addr                  A, AAAA         targets of SRV records
 //
 // Config.Datacenter or another site may follow: web.service.dc1 or web.service.dc1.dc. If no instance of a
@@ -66,8 +67,13 @@ func (z *Zone) lookupAlt(key []byte, t Type) Result {
 	}
 
 	// site is the zone of the datacenter that the name asks for, and n is what it has at that name.
-	site, n, exists := z.altName(alt, rel)
-	n = site.preferNear(n, t)
+	site, n, exists := z.altName(alt, rel, t)
+	active := false
+	if parent, ok := cutActive(rel); ok && !exists {
+		if s, p, _ := z.altName(alt, parent, t); p.shape == shapeRFC2782 && p.Exists() {
+			site, n, exists, active = s, p, true, true
+		}
+	}
 	g, isGroup := n.source.(*group)
 	set := n.answer(t)
 	empty := n.hasNoMembers()
@@ -77,7 +83,11 @@ func (z *Zone) lookupAlt(key []byte, t Type) Result {
 		return Result{Unsure, alt, nil}
 	case set != nil && t == TypeSRV && isGroup:
 		// The SRV records of a service need Consul's form.
-		return Result{Success, alt, z.fromSite(site, g.altSRV(set, z.origin, alt.origin))}
+		set = g.altSRV(set, z.origin, alt.origin)
+		if active {
+			set = bestPriority(set)
+		}
+		return Result{Success, alt, z.fromSite(site, set)}
 	case set != nil:
 		return Result{Success, alt, z.fromSite(site, set)}
 	case site.trust == Doubtful && (empty || !exists):
@@ -106,7 +116,7 @@ func (z *Zone) inUnknownAltSite(rel []byte) bool {
 
 // altName returns the name for a key below the origin of an alternative zone, and the zone of its
 // site. It also exists if there are names below it.
-func (z *Zone) altName(in *Zone, rel []byte) (site *Zone, n Name, exists bool) {
+func (z *Zone) altName(in *Zone, rel []byte, t Type) (site *Zone, n Name, exists bool) {
 	if len(rel) == 0 {
 		n, _ = in.names.get(rel)
 		return z, n, true
@@ -122,6 +132,9 @@ func (z *Zone) altName(in *Zone, rel []byte) (site *Zone, n Name, exists bool) {
 	}
 	site, rel = z.routeQuery(site, rel)
 	n, exists = site.consulName(rel)
+	if kind, _ := cutLabel(rel); string(kind) != tcpLabel { // _SERVICE._tcp has all instances, as in the main zone
+		n = site.preferNear(n, t)
+	}
 	return site, n, exists
 }
 

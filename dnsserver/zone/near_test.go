@@ -1,6 +1,7 @@
 package zone_test
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/gossip/gossip/dnsserver/zone"
@@ -70,6 +71,37 @@ func TestOwnHostGetsNearInstancesUnderEachName(t *testing.T) {
 
 	sites.Routes = map[string]zone.Route{"web": {Site: "us"}}
 	checkAnswers(t, z.WithSites(sites).ForOwnHost(), map[string]string{"web.query.gossip A": allA})
+}
+
+// The snippet for HAProxy appends each of these suffixes to its two names.
+func TestNamesOfHAProxyExistInEachZone(t *testing.T) {
+	t.Parallel()
+	a := near(live("a", "10.0.0.1", zone.Service{Name: "web", Port: 80, NearMinimum: 1}))
+	b := live("b", "10.0.0.2", zone.Service{Name: "web", Port: 81}, zone.Service{Name: "web", Port: 82, Priority: 1})
+	cfg := zone.Config{Origin: "gossip.", Datacenter: "eu", Alt: []string{"consul."}}
+	us, err := zone.NewSite(cfg, "us")
+	if err != nil {
+		t.Fatal(err)
+	}
+	sites := zone.Sites{Zones: map[string]*zone.Zone{"us": us.Update(adds(a, b))}}
+	z := configured(t, cfg, a, b).WithSites(sites).ForOwnHost()
+
+	for suffix, active := range map[string][]uint16{
+		"gossip": {80}, "eu.gossip": {80}, "us.gossip": {80, 81},
+		"consul": {80}, "eu.consul": {80}, "us.consul": {80, 81},
+	} {
+		for name, want := range map[string][]uint16{"_active._web._tcp.service.": active, "_web._tcp.": {80, 81, 82}} {
+			var got []uint16
+			if r := lookup(t, z, name+suffix, zone.TypeSRV); r.Answer != nil {
+				for _, rr := range r.Answer.SRV {
+					got = append(got, rr.Port)
+				}
+			}
+			if slices.Sort(got); !slices.Equal(got, want) {
+				t.Errorf("%s%s: got the ports %v, want %v", name, suffix, got, want)
+			}
+		}
+	}
 }
 
 func TestHasNearOnlyWhileANearInstanceHasAMinimum(t *testing.T) {

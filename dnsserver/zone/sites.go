@@ -10,7 +10,7 @@ import (
 
 // With WithSites, a zone also has these names. They are computed for each query; see Delegations.
 //
-//	NAME.SITE              any name below service, node, addr, tag or query, in another site or in Config.Datacenter
+//	NAME.SITE              any name below service, node, addr, tag, _tcp or query, in another site or in Config.Datacenter
 //	SERVICE.query          SERVICE.service, in the site that its Route names
 //	_SERVICE._tcp.query    the same in the form of RFC 2782; _udp likewise
 
@@ -244,7 +244,7 @@ func (z *Zone) lookupSite(rel []byte, t Type) (Result, bool) {
 		r.Outcome = NoData // the name of the site itself
 	case site.trust == NotReady:
 		r.Outcome = Unsure // the members of that site are not known yet
-	case isKind(kind) && string(kind) != queryLabel:
+	case (isKind(kind) && string(kind) != queryLabel) || string(kind) == tcpLabel:
 		// An ordinary name, such as a node or a service. routeQuery has translated each valid query.
 		r = site.lookupStored(site, rel, t)
 		r.Answer = z.fromSite(site, r.Answer)
@@ -262,6 +262,9 @@ func (z *Zone) lookupSite(rel []byte, t Type) (Result, bool) {
 // the service ran there (Sites.Withholds).
 func (z *Zone) withheld(site *Zone, rel []byte) bool {
 	kind, rest := cutLabel(rel)
+	if string(kind) == tcpLabel { // DNS-SD has the form of RFC 2782, without "service"
+		kind, rest = []byte(serviceLabel), rel
+	}
 	if site.origin == z.origin || z.sites.Withholds == nil || string(kind) != serviceLabel {
 		return false
 	}
