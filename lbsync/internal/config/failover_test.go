@@ -32,6 +32,25 @@ func TestFailover(t *testing.T) {
 	}
 }
 
+func TestMethodsOfNginxWithoutBackups(t *testing.T) {
+	t.Parallel()
+	for method, want := range map[string]bool{"least_conn": false, "ip_hash": true, "hash $remote_addr consistent": true} {
+		path := filepath.Join(t.TempDir(), "lbsync.hcl")
+		text := "source \"gossip\" {}\nservice \"web\" {}\ntarget \"nginx\" \"t\" {\nfile { dest = \"out\" }\n" +
+			"upstream \"u\" {\nservice = \"web\"\nmethod = \"" + method + "\"\n}\n}\n"
+		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		cfg, err := config.Load(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := cfg.Services[0].Spec.NoBackups; got != want {
+			t.Errorf("%s: NoBackups is %t", method, got)
+		}
+	}
+}
+
 func TestKeepWhileUpNeedsCheck(t *testing.T) {
 	t.Parallel()
 	const main, runtime = "config = \"main\"\nreload { master = \"m\" }\n", "runtime { socket = \"s\" }\n"

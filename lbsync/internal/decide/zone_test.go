@@ -48,6 +48,8 @@ func places(s pool.Service) string {
 	return strings.Join(words, " ")
 }
 
+func withoutBackups(s *config.Service) { s.Spec.NoBackups = true }
+
 func TestOwnZoneFirst(t *testing.T) {
 	t.Parallel()
 	type step struct{ members, want string }
@@ -83,6 +85,7 @@ func TestOwnZoneFirst(t *testing.T) {
 			{"a u.us/1 x", "a u.us/2 x/1*"}, {"a+drain u.us/1 x", "a+drain u.us/1 x"}, {"a/1 u.us v.us x/1", "a/1 u.us v.us x/1"},
 		}},
 		"a ring ignores the key":      {minimum: "1", with: onRing, steps: []step{{"a x", "a x"}}},
+		"so does nginx with a hash":   {minimum: "1", with: withoutBackups, steps: []step{{"a x", "a x"}}},
 		"an invalid value is ignored": {minimum: "yes", steps: []step{{"a x", "a x"}}},
 	} {
 		t.Run(name, func(t *testing.T) {

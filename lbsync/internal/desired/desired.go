@@ -85,6 +85,8 @@ type Spec struct {
 
 	// Ring means that a pool of twemproxy uses the service: each change of its servers moves keys.
 	Ring bool
+	// NoBackups means that an upstream of nginx uses the service with a method that allows no backups.
+	NoBackups bool
 	// IgnoreDrains keeps instances in use that their host drains, unless the host shuts down.
 	IgnoreDrains bool
 	// Drained are the servers and members that an operator drains.

@@ -18,9 +18,9 @@ type ZonePreference struct {
 }
 
 // PreferZone returns the preference of a load balancer in a zone, which may be "". A ring has none,
-// because all its proxies must hash alike.
+// because all its proxies must hash alike. Without backups, a crash would leave no server to try next.
 func (r Result) PreferZone(spec Spec, zone string) ZonePreference {
-	if spec.Ring || zone == "" || !r.hasZoneMinimum {
+	if spec.Ring || spec.NoBackups || zone == "" || !r.hasZoneMinimum {
 		return ZonePreference{}
 	}
 

@@ -6,7 +6,6 @@ import (
 	"bytes"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/gossip/gossip/lbsync/internal/adapter"
 	"github.com/gossip/gossip/lbsync/internal/config"
@@ -41,7 +40,7 @@ func Render(upstreams []config.Upstream, pools adapter.Pools) []byte {
 			case s.Backup && !onlyBackups && set.Bypasses(s.Name):
 				b.WriteString(" down")
 			case s.Backup && !onlyBackups, set.Bypasses(s.Name): // a bypassed server remains a last resort
-				b.WriteString(" " + backup(up.Method))
+				b.WriteString(" " + backup(up))
 			}
 			fmt.Fprintf(&b, "; # %s\n", s.Name)
 		}
@@ -63,11 +62,9 @@ func Render(upstreams []config.Upstream, pools adapter.Pools) []byte {
 
 // backup returns the parameter of a backup server. Some methods do not support backups; then the
 // server is not used.
-func backup(method string) string {
-	name, _, _ := strings.Cut(method, " ")
-	switch name {
-	case "hash", "ip_hash", "random":
-		return "down"
+func backup(up config.Upstream) string {
+	if up.AllowsBackups() {
+		return "backup"
 	}
-	return "backup"
+	return "down"
 }
