@@ -26,4 +26,13 @@ type ContainersReportResponse struct {
 	Unknown []string `json:"unknown,omitempty"`
 	// Configured has the names of the services in the agent's configuration files.
 	Configured []string `json:"configured,omitempty"`
+	// Others are the instances that another program than the watcher has registered.
+	Others []ServiceEndpoint `json:"others,omitempty"`
+}
+
+// ServiceEndpoint is where an instance of a service listens.
+type ServiceEndpoint struct {
+	Service string `json:"service"`
+	Address string `json:"address,omitempty"` // "" is that of the member
+	Port    uint16 `json:"port"`
 }

@@ -36,6 +36,7 @@ func (s Session) ContainersReport(_ context.Context, req api.ContainersReportReq
 	resp := api.ContainersReportResponse{
 		Unknown:    unknown,
 		Configured: slices.DeleteFunc(s.b.cfg.Registry.ConfiguredNames(), hidden),
+		Others:     slices.DeleteFunc(s.b.cfg.Registry.OtherEndpoints(), func(e api.ServiceEndpoint) bool { return hidden(e.Service) }),
 	}
 	if len(changed) == 0 {
 		return resp, nil

@@ -47,6 +47,10 @@ func Explain(ctx context.Context, agent *client.Client, dial docker.Dial) ([]Row
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", errDocker, err)
 	}
+	for _, s := range unlabelled { // they may have variables for Registrator
+		v.add(s.ID, s.name())
+		v.outdated[s.ID] = true
+	}
 	failures := map[string]error{} // by the ID of the container
 	for _, id := range slices.Collect(maps.Keys(v.outdated)) {
 		failures[id] = v.inspect(ctx, id)
@@ -75,8 +79,12 @@ func Explain(ctx context.Context, agent *client.Client, dial docker.Dial) ([]Row
 	for id, c := range v.containers {
 		rows = append(rows, skippedRows(c, host, explained[id], failures[id])...)
 	}
-	for _, name := range unlabelled {
-		rows = append(rows, Row{Container: name, Status: StatusSkipped, Reason: desired.NoName})
+	ignored := map[string]string{} // by the name of the container
+	for _, c := range v.containers {
+		ignored[c.ShortName()] = c.Ignored()
+	}
+	for n, row := range rows {
+		rows[n].Reason = strings.Trim(row.Reason+"; "+ignored[row.Container], "; ")
 	}
 
 	slices.SortFunc(rows, func(a, b Row) int {
@@ -119,14 +127,14 @@ func targetRow(t desired.Target, registered service.Instance) Row {
 	}
 }
 
-// skippedRows explains the services of a container that the host's files define, or else why a
+// skippedRows explains the services of a container that the host publishes in another way, or else why a
 // container has no target. failure is the error of its inspection.
 func skippedRows(c *desired.Container, host desired.Host, hasTarget bool, failure error) (rows []Row) {
 	row := Row{Container: c.ShortName(), Status: StatusSkipped}
 	for _, i := range c.Offer.Instances {
-		if host.Defines(i.Name) {
+		if reason := host.Replaces(&i); reason != "" {
 			row.Service = i.Name
-			row.Reason = "a configuration file of this host defines the service"
+			row.Reason = reason
 			rows = append(rows, row)
 		}
 	}

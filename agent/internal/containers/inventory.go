@@ -79,8 +79,8 @@ func (s summary) digest() string {
 }
 
 // list compares the inventory with Docker's list, which repairs what missed events have left. It returns
-// the names of the containers without labels for gossip.
-func (v *inventory) list(ctx context.Context) (unlabelled []string, err error) {
+// the containers without labels for gossip.
+func (v *inventory) list(ctx context.Context) (unlabelled []summary, err error) {
 	summaries, err := get[[]summary](ctx, v.docker, "/containers/json?all=1")
 	if err != nil {
 		return nil, err
@@ -89,7 +89,7 @@ func (v *inventory) list(ctx context.Context) (unlabelled []string, err error) {
 	listed := map[string]bool{}
 	for _, s := range summaries {
 		if !desired.HasLabels(s.Labels) {
-			unlabelled = append(unlabelled, strings.TrimPrefix(s.name(), "/"))
+			unlabelled = append(unlabelled, s)
 			continue
 		}
 		listed[s.ID] = true

@@ -14,6 +14,7 @@ import (
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/client"
 	"github.com/gossip/gossip/agent/internal/containers/desired"
+	"github.com/gossip/gossip/agent/internal/registry/definition"
 	"github.com/gossip/gossip/agent/service"
 	"github.com/gossip/gossip/agent/x/agentstatus"
 )
@@ -52,10 +53,14 @@ func memberAddress(ctx context.Context, agent *client.Client) (netip.Addr, error
 func hostOf(services []api.LocalService, since time.Time) desired.Host {
 	h := desired.Host{Registered: map[string]service.Instance{}, Since: since}
 	for _, s := range services {
-		if s.Configured {
+		_, hasProcess := s.Meta[definition.ProcessMeta]
+		switch {
+		case s.Configured:
 			h.Configured = append(h.Configured, s.Name)
-		} else if desired.Owns(s.Instance) {
+		case desired.Owns(s.Instance):
 			h.Registered[s.ID] = s.Instance
+		case !hasProcess:
+			h.Others = append(h.Others, api.ServiceEndpoint{Service: s.Name, Address: s.Address, Port: s.Port})
 		}
 	}
 	return h
@@ -176,6 +181,7 @@ func (r *registrar) report(ctx context.Context, states []api.ContainerState) err
 		return err
 	}
 	r.host.Configured = resp.Configured
+	r.host.Others = resp.Others
 	for _, s := range states {
 		r.reported[s.ID] = s
 	}

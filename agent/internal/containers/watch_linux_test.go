@@ -269,6 +269,22 @@ func TestFilesWinOverLabels(t *testing.T) {
 	}
 }
 
+// With two instances for one port, a drain of either would have no effect.
+func TestRegistrationOfTheSamePortWinsOverLabels(t *testing.T) {
+	h, c := withShop(t, nil)
+	register := func(id string, port uint16) {
+		text := fmt.Appendf(nil, `{"id": %q, "name": "shop", "port": %d}`, id, port)
+		_, err := h.client.ServiceRegister(t.Context(), api.ServiceRegisterRequest{Definition: text})
+		h.must(err)
+	}
+	register("beside", 1)
+	register("same", c.port())
+	h.await("beside passing; same passing")
+
+	h.must(h.client.ServiceDeregister(t.Context(), "same"))
+	h.await("beside passing; " + passing)
+}
+
 func TestDrainSurvivesComposeUp(t *testing.T) {
 	h, c := withShop(t, nil)
 	h.must(h.client.ServiceMaintenance(t.Context(), api.ServiceMaintenanceRequest{ID: "docker:shop:80", On: true, Drain: true}))

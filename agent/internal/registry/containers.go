@@ -54,3 +54,15 @@ func (r *Registry) ConfiguredNames() []string {
 	}
 	return slices.Sorted(maps.Keys(names))
 }
+
+// OtherEndpoints returns the instances that were registered at run time, and are tied to no process.
+func (r *Registry) OtherEndpoints() (list []api.ServiceEndpoint) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, s := range r.registered {
+		if !s.HasProcess() {
+			list = append(list, api.ServiceEndpoint{Service: s.Name, Address: s.Address, Port: s.Port})
+		}
+	}
+	return list
+}

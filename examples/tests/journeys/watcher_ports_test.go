@@ -50,6 +50,28 @@ func (w watcher) reusedPort() {
 	w.run(web1, "sudo systemctl disable other; sudo gossip containers on")
 }
 
+// dynamicPort stops the agent of a last instance. A restart of Docker could then give its port to another
+// service, so neither DNS nor HAProxy may keep it, although it passes HAProxy's check.
+func (w watcher) dynamicPort() {
+	const (
+		route     = "shop.example.com/lone"
+		status    = "curl -s -o /dev/null -w 'status %{http_code}' -H 'Host: shop.example.com' 'http://10.0.0.13/lone?get'"
+		addresses = `echo "[$(dig +short lone.service.gossip)]"`
+	)
+	w.start("lone", "-p 8080 -l SERVICE_NAME=lone -l SERVICE_CHECK_HTTP=/health -l SERVICE_TAGS=route="+route)
+	w.await(edge, status, "status 200")
+	w.await(edge, addresses, "[10.0.0.11]")
+
+	w.run(web1, "sudo systemctl stop gossip")
+	w.await(edge, status, "status 503")
+	w.await(edge, addresses, "[]")
+	w.run(web1, "sudo systemctl start gossip")
+	w.await(edge, status, "status 200")
+
+	w.removeAll()
+	w.run(edge, "sudo gossip kv rm lbsync/routes/"+route)
+}
+
 // losesPort sends requests to solo on web-1, while takeOver replaces it. "other" may get requests only
 // for a time after that; with 0, it may get none at all. Then follow further changes.
 func (w watcher) losesPort(cause string, allowed time.Duration, takeOver func(), further ...func()) {

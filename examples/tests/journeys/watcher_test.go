@@ -59,7 +59,7 @@ func (c *cluster) watcherJourney() {
 		{"labels", w.labels}, {"bad labels", w.badLabels}, {"health", w.health}, {"signals", w.signals},
 		{"restarts", w.restarts}, {"crashes", w.crashes}, {"restarts of gossip", w.restartsOfGossip},
 		{"reused port", w.reusedPort}, {"restarts of Docker", w.restartsOfDocker},
-		{"off", w.off}, {"downgrade", w.downgrade}, {"cost", w.cost},
+		{"off", w.off}, {"downgrade", w.downgrade}, {"cost", w.cost}, {"dynamic port", w.dynamicPort},
 	}
 	for i, s := range steps {
 		steps[i].run = func() {
@@ -141,7 +141,7 @@ func (w watcher) labels() {
 	// Nothing listens at port 8081, although Docker's proxy accepts connections.
 	const list = `gossip service ls -all | awk '$1 == "web-1" {print $2, $4, /passing/ ? "passing" : "critical"}' | sort | paste -sd,`
 	w.await(edge, `echo "[$(`+list+`)]" | sed 's/own :[0-9]*/own/'`, "[dual :9007 passing,host :9005 passing,meta :9001 passing,"+
-		"own passing,ports-8080 :9002 passing,ports-8081 :9003 critical,six fd00::11:9008 passing]")
+		"own passing,ports-8080 :9002 passing,ports-8081 :9003 critical,six [fd00::11]:9008 passing]")
 	w.await(edge, "curl -fsS http://host.service.gossip:9005/ http://dual.service.gossip:9007/", "host dual")
 	w.await(edge, "dig +short AAAA six.service.gossip", "fd00::11")
 
@@ -150,9 +150,9 @@ func (w watcher) labels() {
 		strings.Contains(catalog, "hunter2") || strings.Contains(catalog, "primary") {
 		w.Errorf("want the tags and meta of the containers' own labels, got %s", catalog)
 	}
-	w.explains("image", "labels that equal those of its image do not count")
+	w.explains("image", "labels that equal the image's do not count: SERVICE_NAME")
 	w.explains("once", "docker compose run")
-	w.explains("variables", "no label SERVICE_NAME")
+	w.explains("variables", "variables do not count: SERVICE_NAME")
 	w.explains("ignored", "SERVICE_IGNORE")
 }
 

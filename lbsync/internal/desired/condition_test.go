@@ -131,6 +131,29 @@ func TestCheckOfAFailedMemberStillCounts(t *testing.T) {
 	}
 }
 
+func TestNoGuardKeepsADynamicPortWithoutItsAgent(t *testing.T) {
+	t.Parallel()
+	for name, tt := range map[string]struct {
+		status  string
+		held    bool
+		dynamic string
+		want    instance.Ask
+	}{
+		"failed":            {api.StatusFailed, false, "true", instance.Critical},
+		"left":              {api.StatusLeft, false, "true", instance.Critical},
+		"held in isolation": {api.StatusFailed, true, "true", ""},
+		"alive":             {api.StatusAlive, false, "true", ""},
+		"a fixed port":      {api.StatusFailed, false, "", ""},
+	} {
+		m := offering(member("a", "10.0.0.1", tt.status), instances("1:81")...)
+		m.Held = tt.held
+		m.Registered[0].Meta = map[string]string{service.MetaDynamicPort: tt.dynamic}
+		if got := desired.Evaluate(webSpec, []api.Member{m}).Unfit["a-1"]; got != tt.want {
+			t.Errorf("%s: unfit as %q, want %q", name, got, tt.want)
+		}
+	}
+}
+
 func TestHeldMemberWithoutRegistrationsKeepsItsServer(t *testing.T) {
 	t.Parallel()
 	m := member("a", "10.0.0.1", api.StatusFailed, "svc:web=80")

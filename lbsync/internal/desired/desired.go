@@ -249,6 +249,10 @@ func (x *Index) evaluate(spec Spec, candidates []*api.Member) Result {
 				res.noteZoneMinimum(node, i, state)
 			}
 			if state == service.StateDown {
+				// No agent watches the port, and the load balancer's check would pass for another service.
+				if i.HasDynamicPort() && m.Status != api.StatusLeaving {
+					res.Unfit[name] = instance.Critical
+				}
 				continue
 			}
 

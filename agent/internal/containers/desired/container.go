@@ -2,6 +2,7 @@
 package desired
 
 import (
+	"bytes"
 	"cmp"
 	"fmt"
 	"slices"
@@ -11,7 +12,7 @@ import (
 )
 
 // Container is Docker's description of a container, and what the watcher has found out about it.
-// It has no field for the variables, which may hold secrets.
+// It has no values of variables, which may be secrets.
 type Container struct {
 	ID    string
 	Name  string // with a leading slash
@@ -24,6 +25,7 @@ type Container struct {
 	}
 	Config struct {
 		Labels       map[string]string // with those of the image
+		Env          []Variable
 		ExposedPorts map[string]struct{}
 		StopSignal   string
 		StopTimeout  *int // in seconds; negative means no limit
@@ -47,6 +49,16 @@ type Container struct {
 	Signals map[int]time.Time `json:"-"`
 	// Offer is the result of Read.
 	Offer Offer `json:"-"`
+}
+
+// Variable is the name of an environment variable.
+type Variable string
+
+// UnmarshalText reads NAME=VALUE, and drops the value.
+func (v *Variable) UnmarshalText(text []byte) error {
+	name, _, _ := bytes.Cut(text, []byte("="))
+	*v = Variable(name)
+	return nil
 }
 
 // Binding is a port of the host.

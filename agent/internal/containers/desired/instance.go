@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
+	"net/netip"
 	"slices"
 	"strings"
 
@@ -37,6 +38,8 @@ type Instance struct {
 	Refused string
 	// Definition is the JSON for the agent.
 	Definition string
+
+	addr netip.Addr // Address, or that of the member
 }
 
 // define sets the Definition. portCheck may be nil.

@@ -57,13 +57,13 @@ func Read(c *Container, member netip.Addr) Offer {
 		return Offer{Skipped: "it is from 'docker compose run'"}
 	}
 
-	general, byPort, fromImage := c.ownLabels()
+	general, byPort := c.ownLabels()
 	labelled := slices.Collect(maps.Keys(byPort))
 	published := c.published(labelled)
 
 	offer := Offer{Skipped: NoName}
-	if fromImage {
-		offer.Skipped += " of its own; labels that equal those of its image do not count"
+	if c.inherits(labelPrefix + "NAME") {
+		offer.Skipped += " of its own"
 	}
 	for _, port := range candidates(published, labelled) {
 		hasSiblings := len(published) > 1 && published[port+"/tcp"]
@@ -89,21 +89,17 @@ func Read(c *Container, member netip.Addr) Offer {
 }
 
 // ownLabels returns the labels for all ports, and those for single ports. It leaves out those that
-// equal the image's, or any image could claim any service. fromImage means that there are such labels.
-func (c *Container) ownLabels() (general labels, byPort map[string]labels, fromImage bool) {
+// equal the image's, or any image could claim any service.
+func (c *Container) ownLabels() (general labels, byPort map[string]labels) {
 	general = labels{}
 	byPort = map[string]labels{}
 	for _, name := range slices.Sorted(maps.Keys(c.Config.Labels)) {
 		key, ours := strings.CutPrefix(name, labelPrefix)
-		if !ours {
-			continue
-		}
-		value := c.Config.Labels[name]
-		if inherited, found := c.ImageLabels[name]; found && inherited == value {
-			fromImage = true
+		if !ours || c.inherits(name) {
 			continue
 		}
 
+		value := c.Config.Labels[name]
 		key = strings.ToLower(key)
 		digits, rest, found := strings.Cut(key, "_")
 		number, err := strconv.ParseUint(digits, 10, 32)
@@ -117,7 +113,36 @@ func (c *Container) ownLabels() (general labels, byPort map[string]labels, fromI
 		}
 		byPort[port][rest] = label{name, value}
 	}
-	return general, byPort, fromImage
+	return general, byPort
+}
+
+// inherits reports whether the image has a label of the container, with the same value.
+func (c *Container) inherits(name string) bool {
+	value, found := c.ImageLabels[name]
+	return found && value == c.Config.Labels[name]
+}
+
+// Ignored names the settings that Registrator would use, but that have no effect here. It may be "".
+func (c *Container) Ignored() string {
+	var variables, inherited, notes []string
+	for _, name := range c.Config.Env {
+		if strings.HasPrefix(string(name), labelPrefix) {
+			variables = append(variables, string(name))
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(c.Config.Labels)) {
+		if strings.HasPrefix(name, labelPrefix) && c.inherits(name) {
+			inherited = append(inherited, name)
+		}
+	}
+
+	if len(variables) > 0 {
+		notes = append(notes, "variables do not count: "+strings.Join(variables, ", "))
+	}
+	if len(inherited) > 0 {
+		notes = append(notes, "labels that equal the image's do not count: "+strings.Join(inherited, ", "))
+	}
+	return strings.Join(notes, "; ")
 }
 
 // merge returns the labels that apply to a port. Its own ones win, and its kind of check replaces any other.
@@ -155,6 +180,10 @@ func (c *Container) instance(port string, all labels, member netip.Addr) Instanc
 			return i.Refuse(err.Error())
 		}
 		i.Port = endpoint.Port()
+		i.addr = endpoint.Addr()
+		if !c.hasFixedPort(port, i.Port) {
+			i.Meta[service.MetaDynamicPort] = "true"
+		}
 		if endpoint.Addr() != member {
 			i.Address = endpoint.Addr().String()
 		}

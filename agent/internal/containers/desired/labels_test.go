@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/gossip/gossip/agent/internal/registry/definition"
+	"github.com/gossip/gossip/agent/service"
 )
 
 var member = netip.MustParseAddr("10.0.0.1")
@@ -72,7 +73,7 @@ func describe(t *testing.T, offer Offer) string {
 			words = append(words, fmt.Sprintf("%q", s.Tags))
 		}
 		for _, key := range slices.Sorted(maps.Keys(s.Meta)) {
-			if key != definition.ProcessMeta {
+			if key != definition.ProcessMeta && key != service.MetaDynamicPort {
 				words = append(words, key+"="+s.Meta[key])
 			}
 		}
@@ -127,6 +128,38 @@ func TestLabels(t *testing.T) {
 		if got := describe(t, Read(running("c", tt.labels, tt.ports), member)); got != tt.want {
 			t.Errorf("%s:\n got %s\nwant %s", name, got, tt.want)
 		}
+	}
+}
+
+func TestOnlyPortsThatDockerChoosesAreDynamic(t *testing.T) {
+	t.Parallel()
+	for asked, want := range map[string]bool{"": true, "0": true, "3000-3010": true, "3000": false, "host": false} {
+		c := running("c", "80_NAME=shop", onePort)
+		c.HostConfig.PortBindings["80/tcp"] = []Binding{{HostPort: asked}}
+		if asked == "host" {
+			c.HostConfig.NetworkMode = asked
+		}
+		i := service.Instance{Meta: Read(c, member).Instances[0].Meta}
+		if i.HasDynamicPort() != want {
+			t.Errorf("%q: got the meta %v", asked, i.Meta)
+		}
+	}
+}
+
+func TestIgnoredSettings(t *testing.T) {
+	t.Parallel()
+	c := running("c", "NAME=shop;CHECK_HTTP=/up", onePort)
+	if got := c.Ignored(); got != "" {
+		t.Errorf("got %q", got)
+	}
+
+	c.ImageLabels = pairs("NAME=db;CHECK_HTTP=/up;other=x")
+	if err := json.Unmarshal([]byte(`{"Config": {"Env": ["PATH=/bin", "SERVICE_TAGS=secret"]}}`), c); err != nil {
+		t.Fatal(err)
+	}
+	want := "variables do not count: SERVICE_TAGS; labels that equal the image's do not count: SERVICE_CHECK_HTTP"
+	if got := c.Ignored(); got != want || strings.Contains(fmt.Sprint(c), "secret") {
+		t.Errorf("got %q for %v", got, c)
 	}
 }
 
@@ -202,7 +235,7 @@ func TestMemberWithIPv6(t *testing.T) {
 func TestLabelsOfTheImageDoNotCount(t *testing.T) {
 	t.Parallel()
 	for labels, want := range map[string]string{
-		"NAME=db;TAGS=primary":   "skipped: it has no label SERVICE_NAME of its own; labels that equal those of its image do not count",
+		"NAME=db;TAGS=primary":   "skipped: it has no label SERVICE_NAME of its own",
 		"NAME=shop;TAGS=primary": "80 shop :3000 tcp 3000 2s/10s",
 	} {
 		c := running("c", labels, onePort)

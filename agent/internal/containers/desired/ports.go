@@ -102,6 +102,12 @@ func (c *Container) endpoint(port string, member netip.Addr) (netip.AddrPort, er
 	}), nil
 }
 
+// hasFixedPort reports whether the user has chosen the host's port, and not Docker.
+func (c *Container) hasFixedPort(port string, bound uint16) bool {
+	asked := slices.Concat(c.HostConfig.PortBindings[port+"/tcp"], c.HostConfig.PortBindings[port])
+	return c.usesHostNetwork() || slices.ContainsFunc(asked, func(b Binding) bool { return b.HostPort == fmt.Sprint(bound) })
+}
+
 // distance is lower for an address that more callers of the member can reach.
 func distance(addr, member netip.Addr) int {
 	switch {

@@ -17,13 +17,30 @@ type Host struct {
 	// Configured has the names of the services in the agent's files. These win over labels, or a
 	// container that 'service init' has published would get two instances.
 	Configured []string
+	// Others win, too, for their own port: a drain of one instance would leave the traffic to its twin.
+	Others []api.ServiceEndpoint
 	// Since is when the watcher has started. An earlier exit adds no instance: a host may have
 	// hundreds of old containers.
 	Since time.Time
 }
 
-// Defines reports whether the files of the host define a service.
-func (h Host) Defines(name string) bool {
+// Replaces returns why the host needs no such instance, or "".
+func (h Host) Replaces(i *Instance) string {
+	same := func(e api.ServiceEndpoint) bool {
+		sameAddress := e.Address == i.Address || e.Address == i.addr.String()
+		return strings.EqualFold(e.Service, i.Name) && sameAddress && e.Port == i.Port && i.Port != 0
+	}
+	switch {
+	case h.defines(i.Name):
+		return "a configuration file of this host defines the service"
+	case slices.ContainsFunc(h.Others, same):
+		return "the service is already registered with this port; to use the labels, deregister that instance"
+	}
+	return ""
+}
+
+// defines reports whether the files of the host define a service.
+func (h Host) defines(name string) bool {
 	return slices.ContainsFunc(h.Configured, func(configured string) bool { return strings.EqualFold(configured, name) })
 }
 
@@ -60,7 +77,7 @@ func Targets(containers []*Container, h Host, now time.Time) map[string]Target {
 	// one has a temporary name. It takes over when the old one is removed, so that a drain stays.
 	registered := map[string][]string{} // IDs by the name of the container
 	for id, i := range h.Registered {
-		if !h.Defines(i.Name) {
+		if !h.defines(i.Name) {
 			registered[ContainerOf(id)] = append(registered[ContainerOf(id)], id)
 		}
 	}
@@ -106,7 +123,7 @@ func (h Host) addOffer(targets map[string]Target, c *Container, now time.Time) {
 	problem, planned := c.Problem(now)
 	for n := range c.Offer.Instances {
 		i := &c.Offer.Instances[n]
-		if h.Defines(i.Name) {
+		if h.Replaces(i) != "" {
 			continue
 		}
 		t := Target{Container: c, Instance: i, State: api.ContainerState{ID: i.ID, Problem: problem, Planned: planned}}

@@ -256,11 +256,12 @@ func unreachedServices(snap *view.Snapshot) map[string]bool {
 	return services
 }
 
-// candidatesOf returns the instances of a member that could serve, and whose ports can be probed.
+// candidatesOf returns the instances of a member that could serve, and whose ports can be probed. A
+// dynamic port would also accept connections for another service.
 func candidatesOf(m *view.Member) (list []*candidate) {
 	instances, _ := m.Instances() // the DNS server logs tags that cannot be read
 	for _, i := range instances {
-		if addr := target(m, i); addr.IsValid() && mayServe(i) {
+		if addr := target(m, i); addr.IsValid() && mayServe(i) && !i.HasDynamicPort() {
 			list = append(list, &candidate{
 				id:         i.ID,
 				service:    strings.ToLower(i.Name),

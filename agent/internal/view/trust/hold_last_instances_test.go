@@ -26,12 +26,14 @@ func TestLast(t *testing.T) {
 	const accepts, silent, untested = trust.Accepts, trust.Silent, trust.Untested
 	for title, tt := range map[string]struct {
 		failover bool
+		meta     map[string]string
 		steps    []step
 	}{
 		"the last instance has no gap":   {steps: []step{{"fc", untested, "1"}, {"fc", accepts, "1"}}},
 		"a dead host":                    {steps: []step{{"fc", untested, "1"}, {"fc", silent, ""}, {"fc", accepts, ""}}},
 		"a stopped service":              {steps: []step{{"fc", accepts, "1"}, {"fc", trust.Refuses, ""}, {"fc", accepts, ""}}},
 		"another site takes over":        {failover: true, steps: []step{{"fc", accepts, ""}}},
+		"a dynamic port":                 {meta: map[string]string{service.MetaDynamicPort: "true"}, steps: []step{{"fc", accepts, ""}}},
 		"a new primary ends the hold":    {steps: []step{{"fc", accepts, "1"}, {"fq", accepts, ""}, {"fc", accepts, ""}}},
 		"a replaced instance stays away": {steps: []step{{"fs", accepts, ""}, {"ff", accepts, "2"}}},
 		"hosts behind one firewall":      {steps: []step{{"fq", accepts, ""}, {"ff", untested, "2"}, {"ff", accepts, "1 2"}}},
@@ -44,7 +46,7 @@ func TestLast(t *testing.T) {
 			snap := &view.Snapshot{Local: name(0), Members: []*view.Member{{Name: name(0), Status: view.StatusAlive}}}
 			for i, state := range s.members {
 				m := &view.Member{Name: name(i + 1), Addr: addr(i + 1).Addr(), Status: view.StatusAlive, Registered: []service.Instance{
-					{ID: "db", Name: "db", Port: 5432, Weight: 1, Status: service.Passing},
+					{ID: "db", Name: "db", Port: 5432, Weight: 1, Status: service.Passing, Meta: tt.meta},
 				}}
 				if state == 'c' {
 					m.Registered[0].Status = service.Critical
