@@ -115,7 +115,7 @@ func (c *cluster) blockedParts() {
 	for host, part := range hangs {
 		c.await(host, "grep 'code 1' status && cat status", "hangs: its "+part)
 		c.await(host, "gossip status", "crashed or hung")
-		c.await(host, report, "agent.blockPart")
+		c.await(host, report, "node.blockPart")
 	}
 	c.await(edge, "sudo cat gossip-report.txt", "==> Exiting, because this agent hangs")
 
