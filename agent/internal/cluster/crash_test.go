@@ -62,6 +62,23 @@ func TestCrashIsDetected(t *testing.T) {
 	}
 }
 
+// Each member learns of a crash at once. With gossip alone, one crash in about fifteen missed a member.
+func TestCrashReachesEachMember(t *testing.T) {
+	if testing.Short() {
+		t.Skip("simulates a cluster")
+	}
+	withCluster(t, 8, nil, func(t *testing.T, b *bubble) {
+		for i := range 60 {
+			b.Stop(nthName(7))
+			b.Sees(7, everyone, 1500*time.Millisecond)
+			b.StartNth(7, nil)
+			b.Sees(8, everyone, 10*time.Second) // the time bound for a new agent
+			// The next crash comes at another phase of the probes.
+			time.Sleep(6*time.Second + time.Duration(i)*37*time.Millisecond)
+		}
+	})
+}
+
 // logHistories shows the recent evidence of each agent. memberlist has no seed, so no run can be
 // repeated.
 func (b *bubble) logHistories(recent time.Duration) {
