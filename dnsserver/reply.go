@@ -115,6 +115,10 @@ func (rep *reply) addSOA(z *zone.Zone) {
 // the SOA record of an empty NOERROR, and cache it for an hour unless another record has a shorter
 // TTL. That record is TXT, because Unbound drops an NS record there. The SOA record also has the TTL
 // 0, because dnsmasq would otherwise repeat the answer from its cache, with only that record.
+//
+// The other answers do worse. With NXDOMAIN, c-ares does not recover behind dnsmasq, musl goes on
+// to a wildcard in its search domains, and scripts see another code. A CNAME makes 'gossip resolve'
+// succeed, and SERVFAIL looks like a broken agent.
 func (rep *reply) addDown(z *zone.Zone) {
 	rep.addSOA(z)
 	soa := rep.authority[0].Header()

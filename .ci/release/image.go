@@ -28,6 +28,9 @@ const (
 var imagePlatforms = []platform{{"linux", "amd64"}, {"linux", "arm64"}}
 
 // image writes the container image of a platform, in the format of "docker load".
+//
+// The image has no base image. So a release needs neither Docker nor a download for it, and it has
+// no system packages to patch.
 func (r *release) image(p platform) error {
 	tag, err := name.NewTag("gossip:" + r.version)
 	if err != nil {

@@ -5,6 +5,9 @@ package api
 const CommandContainersReport = "x-gossip-containers-report"
 
 // ContainersReportRequest has the states of some or all containers. It may be empty.
+//
+// The watcher repeats the states every 2 s. With a request for each check, 100 containers would
+// cost 50 requests and journal lines a second.
 type ContainersReportRequest struct {
 	States []ContainerState
 	// Failure is what the watcher cannot do at present, or "". With nil, the last one stays.

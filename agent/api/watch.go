@@ -8,6 +8,9 @@ import (
 
 // CommandWatch follows the members and their registered services. The answer has no body. A stream
 // of WatchRecord follows, until CommandStop or the end of the connection.
+//
+// The agent keeps no queue. It compares the snapshot that the client has with the newest one, so a
+// slow client gets merged changes.
 const CommandWatch = "x-gossip-watch"
 
 // StatWatch is a key in the section "gossip" of the Stats of agents that have CommandWatch. Check

@@ -79,8 +79,10 @@ type Instance struct {
 	// Unanswered means that it is critical without TimedOut, although no check has rejected it: their
 	// last runs have timed out, or their ttl has expired. That does not change which instances get traffic.
 	Unanswered bool `json:"unanswered,omitempty"`
-	// Late means that it has KeepCritical, and still answers its HTTP checks, but after their timeout. So
-	// it is busy, and does not hang. See [Select].
+	// Late means that it has KeepCritical, and still answers its HTTP checks, but after their
+	// timeout. So it is busy, and does not hang. See [Select]. Its status stays critical: as a
+	// warning, it would pass a deploy, lose its traffic with a warning weight of 0, and keep a
+	// backup from taking over.
 	Late bool `json:"late,omitempty"`
 	// Busy means that it is not critical, but an HTTP check has lately needed much of its timeout. So it
 	// has no room for the requests of late instances.
@@ -88,7 +90,9 @@ type Instance struct {
 	// Updating means that only an update drains it, and that it could take requests before. Status is
 	// still the real result of its checks.
 	Updating bool `json:"updating,omitempty"`
-	// ShuttingDown means that the shutdown of its host drains it, and no operator does.
+	// ShuttingDown means that the shutdown of its host drains it, and no operator does. A cache
+	// then stays on its ring, as with Updating, but min_healthy, gates and sites do not wait for
+	// the instance.
 	ShuttingDown bool `json:"shutting_down,omitempty"`
 	// Volatile means that it was registered at run time with an agent that has no data folder. So it
 	// also disappears when that agent restarts.

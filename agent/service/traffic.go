@@ -137,6 +137,9 @@ func (d *Decision) late() bool {
 // former would otherwise get all requests, and be overloaded in turn. A priority without a usable
 // instance is left out, so that a healthy backup takes over. So is one whose usable instances are all
 // quick: as long as they bear the requests, the late ones are slow for another reason.
+//
+// Half of the instances suffice, because the checks of one overload time out up to 12 s apart. In
+// that time, the last usable instances would get a queue that clients do not outwait.
 func overloadedPriorities(pool []*Decision) map[uint16]bool {
 	if !slices.ContainsFunc(pool, (*Decision).late) {
 		return nil

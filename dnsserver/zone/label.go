@@ -45,8 +45,9 @@ func groupLabel(name string) (string, bool) {
 }
 
 // NodeLabel returns the label of a node, given the names of other nodes. If names differ only in
-// case, one node has the Label, and the others have escaped capitals. Unlike MemberLabel, it reports
-// false for a name that is too long.
+// case, one node has the Label, and the others have escaped capitals. Unlike MemberLabel, it
+// reports false for a name that is too long. It uses no digest, because the rings of twemproxy must
+// be equal in all versions.
 func NodeLabel(name string, others []string) (string, bool) {
 	shared, ok := Label(name)
 	for _, other := range others {

@@ -46,6 +46,9 @@ func (z *Zone) Lookup(qname []byte, t Type) Result {
 
 // Query is Lookup with the further outcome Down, for a server that answers an outage differently
 // from a missing type.
+//
+// Down covers each empty answer of an outage: also that for a failed node, even in Consul's zone,
+// and that for an alias whose target is down or missing.
 func (z *Zone) Query(qname []byte, t Type) Result { return z.lookup(qname, t, nil) }
 
 // lookup is Query with the number of aliases that the query has followed; nil means none.

@@ -7,7 +7,8 @@ import (
 
 // An answer can be empty while other instances of the name work: for example AAAA, if the only
 // instance with an IPv6 address has failed. Clients must not cache that answer. So a group counts
-// the types of records that its instances would have if they got traffic.
+// the types of records that its instances would have if they got traffic. Unused backups count too:
+// a client that has cached their empty answer would miss the failover.
 
 // instanceTypes are the types of the records of an instance.
 var instanceTypes = [...]Type{TypeA, TypeAAAA, TypeSRV}

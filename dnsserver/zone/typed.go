@@ -13,6 +13,10 @@ import (
 // That tree holds claims. The key of a claim is the key of the typed name, a zero octet, a reading,
 // and the key of the escaped name. So the claims of a typed name come before all names below it, and
 // the first claim wins.
+//
+// Typed names are stored, because escaping a missing name and looking again cannot find where a
+// service or tag with dots ends, and gives secondaries nothing. A node whose label would be too
+// long gets a digest, because SRV records need a valid target.
 
 // The readings of a typed name, in the order of precedence. Release 0.10.0 had only the first two.
 // They stay ahead of the others, so that no name changes its meaning.

@@ -46,6 +46,11 @@ func ParseLevel(name string) (Level, error) {
 // Discover is a value of the setting default_level, and no level of tokens or certificates. It allows
 // what DNS shows to all users, the state of the cluster, and the names of keys. It is Read without
 // the values of entries, without events, and without the right to register a load balancer.
+//
+// It is a limit on Read, because tokens are stored with their level, and the last release must
+// accept all of them. A request for values is refused whole, because a template would take a
+// shorter list for deletions. Errors that can quote a value, such as those of templates, are
+// hidden, too.
 const Discover = "discover"
 
 // ParseDefault reads a value of default_level.

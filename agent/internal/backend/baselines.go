@@ -12,6 +12,9 @@ const maxBaselines = 1024
 // baselines remembers the state of each service's checks before a change, until the change has
 // passed. Checks that have failed before a change do not count against it. So without this memory,
 // a repeated job would pass in spite of the checks that its first run has broken.
+//
+// The member must keep this state: Terraform saves nothing after a failed create, and 'gossip
+// service update' has no state. A rollout needs none, because it rolls the member back.
 type baselines struct {
 	mu        sync.Mutex
 	byService map[string]keptBaseline

@@ -217,6 +217,10 @@ func (s Session) seesVersion(key string, version uint64) bool {
 const hidden = "(hidden)"
 
 // KVStatus compares what the members have with what this agent has.
+//
+// For 'gossip kv verify', it proves that all earlier writes have arrived. It does not require one
+// state on all members at the same time: with distant members, that would fail in a healthy cluster
+// at a few writes per second.
 func (s Session) KVStatus(ctx context.Context, req api.KVStatusRequest) (api.KVStatusResponse, error) {
 	if err := s.allowReadKey(req.Key); err != nil {
 		return api.KVStatusResponse{}, err

@@ -37,6 +37,9 @@ func checkInstanceFormat(value []byte) error {
 }
 
 // record is the JSON form of an entry. The entry with an empty ID has the checks of the node.
+//
+// An entry has the results of its checks only if its status and output do not tell them. So passing
+// instances share their state in memory, and their output causes no traffic.
 type record struct {
 	Detail *service.Detail   `json:"detail,omitempty"`
 	Exact  *definition.Texts `json:"exact,omitempty"`

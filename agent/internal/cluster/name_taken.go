@@ -13,8 +13,10 @@ import (
 )
 
 // A replacement often boots while its predecessor of the same name still runs. So before its first
-// exchange of state, an invited agent reads the members of the peer. While another agent has the name, it
-// neither begins nor accepts an exchange, and no member learns of it (TestReplacementWaitsForItsName).
+// exchange of state, an invited agent reads the members of the peer. While another agent has the
+// name, it neither begins nor accepts an exchange, and no member learns of it
+// (TestReplacementWaitsForItsName). Otherwise the two would overwrite each other's services until a
+// vote ends one. The agent runs meanwhile, so that boot scripts can finish.
 
 // predecessorPoll is the time between two checks of the name, and the time limit of their
 // connections.

@@ -15,6 +15,9 @@ import (
 
 // Production and staging may have the same key, or none. One mistyped address would then merge their
 // members and entries for good. So a join that a client requests first reads the state of each peer.
+//
+// A host that has left and has a new name or key passes, because it sets its entries aside. -force
+// skips only this check: origin.Decide still judges the stores.
 
 // JoinOwnCluster is Join, but leaves out each address at which another cluster runs: see isOtherCluster.
 // That is an error even if it has joined other addresses.

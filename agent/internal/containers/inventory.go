@@ -19,6 +19,9 @@ import (
 
 // inventory is the watcher's copy of the containers that have labels for gossip. An inspection is the
 // most expensive request, so it inspects a container only after a sign of a change.
+//
+// Docker's list lacks the process, and an inspection of all containers would make the cost of an
+// event grow with their number.
 type inventory struct {
 	docker *docker.Client
 	member netip.Addr

@@ -19,6 +19,9 @@ import (
 //     forwards to the writer. That needs no request, so no rate limit slows a series of writes.
 //   - A member says so. That is quicker in a large cluster, and covers lost packets and entries that
 //     were not pushed. Each question is about all entries that clients wait for.
+//
+// Unlike a sample of keys, these questions miss no entry. They also make the member fetch an import
+// at once, instead of at its next comparison.
 const (
 	// copyWait is how long a write waits while none of its entries arrives anywhere.
 	copyWait = 5 * time.Second

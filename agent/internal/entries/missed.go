@@ -13,7 +13,8 @@ import (
 
 // The deletion of a key that the store lacks writes no tombstone, or such deletions could fill the
 // store. But the key may be on its way from another agent, and would then outlive its deletion. So
-// the agent first fetches such keys from a few members.
+// the agent first fetches such keys from a few members. A tombstone could not cover a prefix
+// either.
 
 // missedWait is how long a deletion waits for these members.
 const missedWait = 2 * time.Second

@@ -10,8 +10,9 @@ import (
 	"github.com/gossip/gossip/agent/service"
 )
 
-// A timeout alone does not empty a service. The agent of the instance decides that, and publishes it as
-// KeepCritical. So readers need no memory: those that restart answer alike.
+// A timeout alone does not empty a service. The agent of the instance decides that, and publishes
+// it as KeepCritical. So readers need no memory: those that restart answer alike. Nothing is saved,
+// so after its own restart the agent needs a new pass.
 
 // timeoutKeep is how long after its last pass or late answer such an instance can get traffic. In a burst
 // of requests, the checks wait in the queues of all instances at once, and slow answers would turn

@@ -76,8 +76,10 @@ func (h host) settingsText(changed []setting) string {
 			putDefault("default_level", strconv.Quote(access.Discover))
 		}
 
-		// dnsmasq passes the agent's cookie on, and c-ares then drops its replies for other names. But
-		// a running c-ares that has got a cookie from this agent would drop the agent's replies, too.
+		// dnsmasq passes the agent's cookie on, and c-ares then drops its replies for other names.
+		// But a running c-ares that has got a cookie from this agent would drop the agent's
+		// replies, too. Its lookups then failed for 112 s in a test, so the default of the setting
+		// is "on".
 		if !h.agentHasRun && h.origins["dns_cookie_file"] == "" {
 			putDefault("dns_cookies", `"off"`)
 		}

@@ -14,7 +14,9 @@ import (
 // key. So the agent that would merge reads the other store first.
 //
 // Only that agent may read it: the read marks the other store as one that has had a peer. The other
-// agents learn the result from origin.Claim.Refuses.
+// agents learn the result from origin.Claim.Refuses. A restart forgets it, and the check runs
+// again. The host cannot be refused before its join: only members can read each other's entries,
+// and 'gossip cluster adopt' needs them too.
 
 // refusal is the last store with which this agent has refused to merge.
 type refusal struct {

@@ -14,6 +14,15 @@ import (
 // So a server gets no new clients while its member is suspected and its port is silent, too.
 //
 // A bypass changes no instance. It is no drain, starts no probation, and spends nothing of max_removal.
+//
+// A suspicion is far weaker evidence than a failure. So a bypass confirms no drain, closes no
+// session, and is not saved. The agent sends suspicions only to watchers that ask, outside its
+// snapshots, so they wake no other reader. nginx gets "backup", not "down", so that it still
+// retries on the server if the others fail.
+//
+// HAProxy's own means do worse. "observe layer4" and shorter checks mark all servers as down when
+// their accept queues are full or the link is slow, and "balance random(2)" favours a host that
+// fails fast.
 
 // testedPeers is the number of other servers in a PortTest. One of them may have failed, too.
 const testedPeers = 2

@@ -132,6 +132,9 @@ func holdRemoval(d guard.Decision, name string, announced bool) guard.Decision {
 //
 // It gives traffic to no server that had none. It does not hold the servers in released, whose
 // removal an ack or apply_after allows.
+//
+// The agents cannot do this: only gossip-lbsync knows which servers still had traffic, and a
+// starting agent cannot know whether it has missed a release.
 func (s *service) holdStarting(
 	at time.Time, d guard.Decision, want desired.Result, facts Facts, released []string,
 ) guard.Decision {

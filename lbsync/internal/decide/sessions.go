@@ -21,6 +21,9 @@ import (
 //
 // A reason must hold for the whole time. Otherwise the first server that recovers from a common
 // outage would end the sessions of all others.
+//
+// Without another server, an update closes no session, because the clients could not connect again.
+// An operator's drain does, because it promises that no write arrives.
 
 const (
 	// maxSilence is as long as the keepalive of a backend waits for an idle session. A session with

@@ -130,7 +130,8 @@ func weightOf(set pool.Service, s pool.Server) uint16 {
 // SlowConnect is the shortest timeout for a TLS handshake, or a connection to another site.
 const SlowConnect = 2 * time.Second
 
-// connectTimeout returns the timeout that all servers of a backend can meet.
+// connectTimeout returns the timeout that all servers of a backend can meet. It follows the servers
+// of other sites, and not the setting failover, which init sets for each service.
 func connectTimeout(be config.Backend, set pool.Service) time.Duration {
 	remote := slices.ContainsFunc(set.Servers, func(s pool.Server) bool { return s.Site != "" })
 	if remote || conf.DefaultServer(backendOf(be), strings.Fields(be.Options)...).TLS() {

@@ -62,6 +62,7 @@ type answer struct {
 
 // Permits requests permits for the targets of this process. Its methods may be called from any
 // goroutine. It outlasts a reload of the configuration, because a target may still hold a permit.
+// If that reload waited for the release instead, one slow restart would stop all other targets.
 type Permits struct {
 	log *slog.Logger
 	id  string

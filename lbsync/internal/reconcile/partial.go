@@ -10,6 +10,11 @@ import (
 
 // This file decides how much of a load balancer a worker reads. A pass after a change compares only
 // what has changed, so resyncs and probes have their own times, which no such pass postpones.
+//
+// A guard must know of a server that has just gone down, so each probe also reads one row for each
+// backend, with its number of usable servers. Above serversPerProbe, that row also shows which
+// backends have had no request, and need no read. Skipping those with successful requests, too,
+// would delay the rates, the metrics and the end of an outage.
 
 const (
 	// serversPerProbe is how many servers the probes read on average. With more, only some probes

@@ -14,6 +14,9 @@ import (
 )
 
 // Prefix begins the key of each entry that names the owner of a route.
+//
+// An entry decides the owner, because local memory would let load balancers disagree, the alphabet
+// would let newcomers steal routes, and closing a disputed route would make a typo an outage.
 const Prefix = "lbsync/routes/"
 
 // MaxLength is the maximum size of a route in bytes.

@@ -10,6 +10,9 @@ import (
 // meets all rules there. Earlier versions moved WebSockets and server-sent events to locations with
 // a long timeout and without buffers. Any client can ask for such a stream, and so skip rules. Those
 // sites keep their locations, because their streams may depend on these settings.
+//
+// With one location, streams cannot have their own timeout and buffers. The site buffers, as nginx
+// does by default: without that, four slow downloads occupy all workers of a service.
 
 // layout is how a site divides its requests among locations.
 type layout int

@@ -324,7 +324,8 @@ func (n *sitePlanner) planFiles(next front) error {
 
 // create plans a new site. If its service has got these requests through the site for all names, it
 // gets the edits of that site, because they may be access rules. It also gets its locations for
-// streams, so that these keep working.
+// streams, so that these keep working. To pass a refusal instead, the user would have to take
+// access rules out of a running site.
 func (n *sitePlanner) create(s site) error {
 	taken := func(stem string) bool { return n.exists(stem + ".conf") }
 	s.file.path = freeName(filepath.Join(n.dir, n.stem(s.route)), taken) + ".conf"

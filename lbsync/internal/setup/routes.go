@@ -16,7 +16,9 @@ import (
 const (
 	// frontMark precedes a frontend or site. Later runs find it by this line.
 	frontMark = mark + " Later runs keep your edits."
-	// passingMark replaces frontMark where forwarding headers pass without a trusted proxy.
+	// passingMark replaces frontMark where forwarding headers pass without a trusted proxy. A
+	// frontend or site that trusts private peers has it, too. With another comment, the last
+	// release would give a new host name a site without the user's access rules.
 	passingMark = mark + " Forwarding headers pass. Later runs keep your edits."
 	// grpcMark replaces frontMark for gRPC. The lines of such a frontend could also be edits of one
 	// for HTTP.

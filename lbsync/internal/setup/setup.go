@@ -13,6 +13,11 @@
 // wait.fail, so these are 2 s and 200 ms. When ten agents restart at once, a grace of 1 s also
 // loses no request, but a host then gets up to 1.6 times its share, against 1.2 with 3 s; the limit
 // is 2.
+//
+// init saves no state. Names and certificates are only in the files of the load balancer, which
+// users edit and tools replace. A version that changes a text of init must keep the old form
+// (stored_init_texts.go), or that counts as edited. Certificates are linked, not copied, so a
+// renewal needs only a reload.
 package setup
 
 import (

@@ -9,9 +9,11 @@ import (
 	"github.com/gossip/gossip/lbsync/internal/config"
 )
 
-// Unused returns the backends or upstreams of a target to which nothing sends requests. That happens
-// if a configuration tool replaces the frontend or site that init has added. It returns none if it
-// cannot know: with a template, unreadable files, or a destination that is chosen for each request.
+// Unused returns the backends or upstreams of a target to which nothing sends requests. That
+// happens if a configuration tool replaces the frontend or site that init has added. It returns
+// none if it cannot know: with a template, unreadable files, or a destination that is chosen for
+// each request. It sends no request through the load balancer, because it cannot know which one is
+// harmless.
 func Unused(ctx context.Context, t config.Target) []string {
 	switch {
 	case t.Files[0].Template != "":

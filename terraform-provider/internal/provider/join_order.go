@@ -34,8 +34,9 @@ const (
 	eachJoin           // later members miss the block
 )
 
-// joinNeeds has the resources and actions that need a join when they are new, without "gossip_". Keys
-// are missing, because a join can need them.
+// joinNeeds has the resources and actions that need a join when they are new, without "gossip_".
+// Keys are missing, because a join can need them. So is the barrier, which may wait for the agent
+// before its join.
 var joinNeeds = map[string]joinNeed{
 	"deploy":           firstJoin,
 	"entry":            firstJoin,

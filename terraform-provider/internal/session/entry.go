@@ -70,6 +70,9 @@ func (a *Agent) WriteEntry(ctx context.Context, write api.KVWrite) (resp api.KVW
 // When a resource is renamed, the new one writes the entry while the old one deletes it, in any
 // order. write.If is the version that the entry must have for the write; 0 means that it must not
 // exist. takeEntry adapts that condition, so that a rename causes no conflict.
+//
+// Terraform shows a creation nothing of the resource that it replaces, so create_before_destroy
+// counts as another owner.
 func (a *Agent) takeEntry(ctx context.Context, write api.KVWrite, change func(api.KVWrite) (keep bool)) error {
 	o := a.EntryObject(write.Key)
 

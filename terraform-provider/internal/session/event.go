@@ -39,6 +39,8 @@ var ErrUnconfirmed = errors.New("the event was fired without receipts")
 // FireAnyway is like Fire, but also fires the event if the agent cannot collect receipts. With a
 // Serf agent, or without event.Wait, the response has only Down. If the agent is isolated or has not
 // reached its cluster, the error is [ErrUnconfirmed]. It can also be [ErrNoReceipts].
+//
+// An isolated agent still fires the event, because it may be the last host that is up.
 func (a *Agent) FireAnyway(
 	ctx context.Context, event api.EventReceiptsRequest,
 ) (node string, receipts api.EventReceiptsResponse, err error) {

@@ -19,7 +19,8 @@ var sshLogins client.SSHLogins
 // LogOut ends the SSH logins of this process. Call it before the process exits.
 func LogOut() { sshLogins.Close() }
 
-// connect returns a connection that no other request uses. chosen means that addr is the address in use.
+// connect returns a connection that no other request uses. chosen means that addr is the address in
+// use. An agent answers the requests of one connection in order, and an event can wait for minutes.
 func (a *Agent) connect(ctx context.Context, addr string, chosen bool) (*client.Client, error) {
 	if chosen {
 		if c := a.idle.take(); c != nil {

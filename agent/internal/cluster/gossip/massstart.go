@@ -20,6 +20,8 @@ import (
 //   - has the highest slowdown (starvation.go), and gossips less often;
 //   - probes the hosts of members instead of their agents, because each suspicion is gossiped to all;
 //   - sends each join once. Exchanges of state (package antientropy) bring them in bulk.
+//
+// Polls and sweeps rest, too, because members that have not started yet look like a lost majority.
 
 const (
 	// burstJoins is the number of recent joins above which they are a burst. A join counts less by a

@@ -18,6 +18,9 @@ const (
 // backlog limits the processor time and the memory of answers by TCP. An answer that waits for a
 // connection or a slow reader holds only its bytes, and each member has a small share of those. So
 // members that do not receive delay no other member. Safe for concurrent use.
+//
+// A deadline for writes is not enough: a host with a wrong MTU asks again every 5 s, and would keep
+// any small number of senders busy.
 type backlog struct {
 	building chan struct{} // one for each answer that is being built
 

@@ -8,8 +8,9 @@ import (
 	"golang.org/x/time/rate"
 )
 
-// A member drops requests above memberRate. The requests of Call and AskLarge stay below that, so that
-// none is dropped, and those of Ask, which detect crashes, need not wait.
+// A member drops requests above memberRate. The requests of Call and AskLarge stay below that, so
+// that none is dropped, and those of Ask, which detect crashes, need not wait. One question can
+// take several requests, and a dropped one by TCP costs 5 s.
 const (
 	callRate  = memberRate - 20
 	callBurst = memberBurst - 50

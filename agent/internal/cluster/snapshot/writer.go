@@ -31,8 +31,9 @@ type Config struct {
 	Path string
 	// Rejoin keeps the state when the agent leaves the cluster (rejoin_after_leave).
 	Rejoin bool
-	// KeepMembers keeps the members if the last run ended with a leave. Unlike Rejoin, it does not keep
-	// the clocks, so the events from the time of the absence do not run.
+	// KeepMembers keeps the members if the last run ended with a leave. Unlike Rejoin, it does not
+	// keep the clocks, so the events from the time of the absence do not run. An invited agent sets
+	// it, so that it outlives its seeds.
 	KeepMembers bool
 	// Clock returns the member clock. It is called from the Writer's goroutine.
 	Clock  func() lamport.Time

@@ -55,6 +55,9 @@ type Target struct {
 }
 
 // Targets returns the instances that the agent must have, by ID. All others must be deregistered.
+//
+// A removed container is deregistered at once. Its instance need not become critical first, because
+// gossip-lbsync lets a deregistered server bypass its guards.
 func Targets(containers []*Container, h Host, now time.Time) map[string]Target {
 	targets := make(map[string]Target, len(containers))
 	decided := make(map[string]bool, len(containers)) // by the name in the IDs

@@ -18,9 +18,10 @@ import (
 	"github.com/gossip/gossip/agent/internal/deploy/rollout/force"
 )
 
-// A new container inherits the anonymous volumes of the old one, and Docker fills a volume only once.
-// So code below a VOLUME stays that of the first image. This file compares the two images there. It
-// does not read the volume, in which the application may have changed any file.
+// A new container inherits the anonymous volumes of the old one, and Docker fills a volume only
+// once. So code below a VOLUME stays that of the first image. This file compares the two images
+// there. It does not read the volume, in which the application may have changed any file. Renewing
+// the volume would be no fix, because it may also have data.
 
 // hidingVolume is an anonymous volume below which the new image has other files than the old one.
 type hidingVolume struct {

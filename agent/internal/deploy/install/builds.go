@@ -11,9 +11,10 @@ import (
 	"github.com/gossip/gossip/agent/internal/deploy/install/protocol"
 )
 
-// A tag can move to another build. So each install records the IDs of its images, and a return to its
-// release sets the tags on the host back to them. Containers keep the tag as the name of their image,
-// which the observer and the user's own Compose commands need.
+// A tag can move to another build. So each install records the IDs of its images, and a return to
+// its release sets the tags on the host back to them. Containers keep the tag as the name of their
+// image, which the observer and the user's own Compose commands need. A restart takes the tag as it
+// is, as it takes edited files.
 
 // keptBuilds is the number of installs whose builds are remembered. A release can have two.
 const keptBuilds = 2 * keptReleases

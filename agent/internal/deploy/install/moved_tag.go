@@ -11,7 +11,8 @@ import (
 )
 
 // This file finds out whether the installed tag names another build by now. It pulls no image, and
-// changes nothing.
+// changes nothing. It asks the registry with "docker manifest inspect", which has root's login, so
+// the installer reads no credentials.
 
 // registryWait limits the wait for a registry. After that, only the tag on the host counts.
 const registryWait = 5 * time.Second

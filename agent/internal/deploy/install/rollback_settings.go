@@ -45,7 +45,9 @@ func (p project) readSettings(ctx context.Context, release, env string) (*settin
 }
 
 // stillRuns reports whether some containers of an install run, and no others have replaced any.
-// Otherwise its settings may be outdated, as after the change of a password by hand.
+// Otherwise its settings may be outdated, as after the change of a password by hand. If all
+// containers had to run, one stopped worker would make a rollback use the files that have just
+// failed.
 func (last installed) stillRuns(now compose.Containers) bool {
 	var ids []string
 	for _, s := range last.Expected.Services {

@@ -8,6 +8,9 @@ import (
 
 // checkVariables objects if the files use a variable that is not set, and that the running release
 // did not lack. Its texts name no variable, because a name may be the rest of a password.
+//
+// The variables come from the warnings of the "compose config" that runs anyway, so an ordinary
+// deploy needs no further call of Docker.
 func (r *replacement) checkVariables(ctx context.Context) {
 	if len(r.unset) == 0 {
 		return

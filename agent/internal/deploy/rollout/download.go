@@ -30,7 +30,8 @@ type download struct {
 	err     error
 }
 
-// needsDownload is false for an undo, a repair and a restart, whose images the hosts keep.
+// needsDownload is false for an undo, a repair and a restart, whose images the hosts keep. An undo
+// and a repair are also promoted despite a failed member, which would then install without a drain.
 func (m *Manager) needsDownload(plan *decide.Plan) bool {
 	return plan.Kind() == kind.Deploy && m.observed(plan)
 }

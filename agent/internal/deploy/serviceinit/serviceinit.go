@@ -66,6 +66,9 @@ func (r *Result) setRelease(value string) {
 
 // Run sets up a service with its check and its handler, or removes it. After an error, the files
 // are as they were, except for keys.
+//
+// It installs the release before it adds the handler. So it can drain, show the cause of a failure,
+// and undo its files.
 func Run(ctx context.Context, o Options) (_ Result, err error) {
 	s := &serviceRun{Options: o}
 	if s.result.ServiceResult, err = setup.Service(ctx, o.ServiceOptions, s); err != nil {

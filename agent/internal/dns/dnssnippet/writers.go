@@ -71,6 +71,9 @@ func coredns(v values) string {
 	return fmt.Sprintf("# Corefile\n%s:53 {\n    errors\n    forward . %s\n}\n", v.name, v.join(netip.AddrPort.String, " "))
 }
 
+// dnsmasq returns the configuration of dnsmasq. It lacks no-negcache, which only users of
+// min-cache-ttl need. That option applies to all zones, so each lookup of a missing public name or
+// AAAA record would go to the upstream server again.
 func dnsmasq(v values) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "# /etc/dnsmasq.d/%s.conf; then: systemctl restart dnsmasq\n", v.id)
@@ -99,6 +102,10 @@ const HAProxyPayload = 65535
 // With an address to listen on, that is a listen section, which needs no defaults. HAProxy lets two
 // sections bind one port, and then mixes their requests. So the names have only the port, which makes
 // HAProxy reject the second section. The first and last line let a script replace the snippet.
+//
+// HAProxy ignores SRV priorities, and never turns to a server with the weight 0 by itself. So one
+// name lists the active instances, and all instances are its backup servers. HAProxy follows a
+// drain seconds late, and relies on redispatching meanwhile.
 func haproxy(v values) string {
 	if !v.listen.IsValid() {
 		return haproxySections(v, v.id, "backend "+v.Service+"\n")

@@ -10,6 +10,9 @@ import (
 // LateDelay is how long instances of other members wait for a late save, unless another change takes
 // them along. Those members have saved them, and an agent that is killed fetches them again. Otherwise
 // each changed check would make all agents sync their disks.
+//
+// A killed agent can therefore return with an instance that was removed. If it stays away until the
+// tombstone has expired, it drops each such instance that its peer lacks (kv/absence.go).
 const LateDelay = 10 * time.Second
 
 const (

@@ -101,7 +101,8 @@ func (s *session) write(r *http.Request, w api.KVWrite) (any, error) {
 	}
 
 	// The store refuses conditions while the agent may lack entries. But each write of the page has
-	// one, and an operator must be able to write while most hosts are down.
+	// one, and an operator must be able to write while most hosts are down. So the route compares
+	// the version itself, and not atomically.
 	if w.If != nil && s.view.Load().Confidence.Distrust() != "" {
 		if err := s.checkVersion(r.Context(), w.Key, *w.If); err != nil {
 			return nil, err

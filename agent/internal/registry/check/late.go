@@ -12,6 +12,10 @@ import (
 // This file tells a long queue from a hang. The request of an HTTP check stays open after its run has
 // timed out. A busy instance then keeps answering, although late. A hung one is silent. That adds no
 // request and no run: checks that overlap would overload a server with a costly health page.
+//
+// Timeouts alone cannot show an overload, because servers that hang after a pause look the same. A
+// first timeout after a slow answer counts as late, because the checks of one overload time out up
+// to 12 s apart.
 
 // Late is for Config.Simulate. It stands for a run that times out while late answers arrive.
 const Late service.Status = "late"

@@ -14,7 +14,8 @@ import (
 )
 
 // The exit code 1 of a script is a warning, as in Nagios and Consul. But most clients, such as
-// redis-cli, also exit with 1 if their server is down. The port of the service shows which is meant.
+// redis-cli, also exit with 1 if their server is down. The port of the service shows which is
+// meant. If the code were always critical, a full disk on all hosts would empty a service.
 
 // PortClosed is the status of a run in which a script has warned while the port of its service was
 // closed. Its result is critical. Config.Simulate may return it.

@@ -10,6 +10,9 @@ import (
 
 // A process check needs no interval: the kernel wakes the agent when the process ends. That is before
 // Docker frees the port of a container, so no other program can pass the checks in its place.
+//
+// Docker reuses ports, so after a missed event or a power cut, the check of a port passes for
+// another container. A short TTL would leave a gap, and turn a dead watcher into an outage.
 
 // observeProcess gives a process check its result, and begins to wait for the end of the process. A new
 // check gets its result at once, so that a saved one never stands in for it. The caller holds mu.

@@ -48,7 +48,8 @@ func (s Service) SmokePaths() []string {
 }
 
 // SpeaksHTTP reports whether an HTTP check shows that the port of the service takes such requests.
-// A database may have an HTTP check of another port. member is the address of the agent.
+// A database may have an HTTP check of another port, and may block a host that sends HTTP to its
+// own. member is the address of the agent.
 func (s Service) SpeaksHTTP(member string) bool {
 	_, _, found := s.checkOfPort(member)
 	return found

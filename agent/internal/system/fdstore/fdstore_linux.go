@@ -1,6 +1,8 @@
 // Package fdstore passes sockets to the next run of a service, through the file descriptor store of
 // systemd. They are stored only between two runs. So after a crash or a failed start, clients are
 // refused at once. systemd empties the store if the service stays stopped.
+//
+// A socket unit would repeat dns_addr, and let lookups hang while the agent cannot start.
 package fdstore
 
 import (

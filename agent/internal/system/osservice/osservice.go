@@ -13,7 +13,8 @@ import (
 const Name = "gossip"
 
 // Argument follows the flags of 'gossip agent', and makes the agent run as this service. Unlike an
-// environment variable, it does not reach an agent that a handler starts.
+// environment variable, it does not reach an agent that a handler starts. Installed services have
+// it, so it cannot become a flag or a setting.
 const Argument = "as-service"
 
 // The times that the service manager must grant before it kills the agent.

@@ -22,6 +22,9 @@ const tokenName = "local-token"
 
 // TokenDirVariable has the directory of the token. A service that its user has created sets it for
 // its handlers and checks.
+//
+// Such a service keeps the token in its data_dir, because its account cannot write to the directory
+// of 'gossip join -service'.
 const TokenDirVariable = "GOSSIP_LOCAL_TOKEN_DIR"
 
 // TokenFile returns the path of the local token, for users who pass it to a program.

@@ -2,6 +2,10 @@
 //
 // memberlist answers probes, and readers take no lock. Without these timers, an agent with a blocked
 // part would stay alive and ready, and give outdated answers until an operator restarts it.
+//
+// systemd only detects a frozen process. It cannot tell a busy agent from a blocked one, so each
+// tick feeds its watchdog, also during a slow pass. The statistics list a hang as a wait and return
+// no error, because watchers read from them which commands the agent has.
 package selfcheck
 
 import (

@@ -7,9 +7,10 @@ import (
 	"github.com/gossip/gossip/agent/internal/view"
 )
 
-// A load balancer whose host is off sends no requests, so updates need not wait for it. Otherwise each
-// repair of that host blocks all deploys (TestConfirm). A failed member alone proves nothing: its load
-// balancer serves without the agent.
+// A load balancer whose host is off sends no requests, so updates need not wait for it. Otherwise
+// each repair of that host blocks all deploys (TestConfirm). A failed member alone proves nothing:
+// its load balancer serves without the agent. So three things must be true: its host began to shut
+// down, gossip-lbsync stopped before the agent, and the member has failed.
 
 // PreStop records that the host shuts down. It applies to each gossip-lbsync that stops before this
 // agent does. Any other may run on another host.

@@ -3,6 +3,10 @@ package trust
 import "math"
 
 // Poll counts the members that answer after a failure. A large cluster is asked by samples.
+//
+// The times of failures cannot tell a scale-in from a partition: both mark one member every few
+// seconds. So each failure starts a poll, and the member is held until its result, usually for one
+// round trip.
 type Poll struct {
 	Alive    int // other members that are listed as alive
 	Lost     int // open losses

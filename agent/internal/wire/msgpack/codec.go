@@ -9,6 +9,9 @@
 //
 // Decoding accepts the old and the new format of msgpack. Since the input may come from an attacker,
 // it never panics, and never allocates more than a small multiple of the input's size.
+//
+// Serf uses the old format, which libraries write only on request, and every packet passes through
+// this codec. RPC has no such requirements, so package frame uses a library for most messages.
 package msgpack
 
 import (

@@ -7,6 +7,9 @@
 // It owns the rule for skips. A test that lacks root or a program only calls Skip. With CI=true, that
 // fails the run, unless the command has -short or the test has called t.Attr("skip", "expected").
 // A test that tries fewer cases under -short calls t.Attr("short", "shortened").
+//
+// A helper that tests call would miss each plain t.Skip, and all modules could share it only as a
+// public package. gotestsum has no rule for skips, and does not group them by reason.
 package main
 
 import (

@@ -59,7 +59,8 @@ func (h History) At(now time.Time, containers compose.Containers) History {
 func (h History) OfResources() History { return History{Resources: h.Resources} }
 
 // Disagrees reports whether a project differs from the latest one in a way that could refuse it.
-// Then the caller should Rebase.
+// Then the caller should Rebase. Only then does the installer resolve the present files again, so
+// an ordinary install needs no further call of Compose.
 func (h History) Disagrees(wanted compose.Services, resources []compose.Resource) bool {
 	for _, s := range wanted.Except(wanted.Replaced().Names()...) {
 		latest, listed := h.Services[s.Name]

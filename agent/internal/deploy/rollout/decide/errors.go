@@ -286,8 +286,10 @@ func (s *step) holdForLastRequests(updated []string) bool {
 	return true
 }
 
-// holdForErrors reports whether the errors of a wave fail it at the end of its watch, or prolong that.
-// A few errors are all that a broken release causes on a quiet site, and a scanner causes as many.
+// holdForErrors reports whether the errors of a wave fail it at the end of its watch, or prolong
+// that. A few errors are all that a broken release causes on a quiet site, and a scanner causes as
+// many. So they start a fresh count. TestErrorRuleAtAllRates simulates the rule, and justifies its
+// numbers.
 func (s *step) holdForErrors() bool {
 	list := s.classifyRequests(beforeTimeout)
 	f, found := list.first(inconclusive)

@@ -12,6 +12,10 @@ import (
 // A migration has its own container, so it outlives its handler. The install of the rollback stops
 // it. A client cannot prevent that by looking first, because the migration can start just afterwards.
 // So the member stops its handler, then looks, and keeps the candidate while a migration runs.
+//
+// The same applies when an install times out. The agent stops the handler, which would otherwise
+// replace the containers later, without a drain. The next attempt waits for the migration's
+// container.
 
 // AwaitsMigrations reports whether the rollout was aborted in a way that must end no migration.
 func (r Rollout) AwaitsMigrations() bool {

@@ -63,11 +63,13 @@ type Plan struct {
 	StableFlags uint64 `json:"stable_flags,omitempty"`
 	Caller      string `json:"caller,omitempty"` // see api.Rollout.StartedBy
 
-	// Requests are the responses just before the start. They lack those of the Outliers, which failed
-	// most requests while the other members worked. So one broken host excuses no release on the others.
+	// Requests are the responses just before the start. They lack those of the Outliers, which
+	// failed most requests while the other members worked. So one broken host excuses no release on
+	// the others. The only host of a service has nothing else to compare with.
 	Requests Responses `json:"requests,omitzero"`
 	Outliers []string  `json:"outliers,omitempty"`
-	// AcceptsAllErrors stands for the max-errors 100%, which Options lacks. See acceptAllErrors.
+	// AcceptsAllErrors stands for the max-errors 100%, which Options lacks. The last release reads
+	// only this field.
 	AcceptsAllErrors bool `json:"accepts_all_errors,omitempty"`
 	// Start is the state of the service before a deploy or restart.
 	Start Start `json:"start,omitzero"`

@@ -11,6 +11,9 @@ import (
 // the unchanged members cannot judge these: they fail too, or none is left. The cause may be the
 // candidate or the database, and only time tells them apart. So a deploy excuses one short outage
 // in each wave, and admits no member meanwhile. Errors that outlast it fail the deploy.
+//
+// The comparison with unchanged members still applies, because it fails a broken member sooner. An
+// undo has only that comparison.
 
 // The simulation in errors_test.go has chosen these numbers.
 const (

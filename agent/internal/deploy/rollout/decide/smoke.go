@@ -12,6 +12,9 @@ import (
 
 // This file judges the smoke test: the pages that a host requests from itself after its install,
 // while it is still drained.
+//
+// It runs only during a deploy. A check runs all the time, so one that uses the database would take
+// all hosts out in its outage.
 
 // HoldSmoke is the Report.Hold of a member whose smoke test fails in an undo. An undo goes on past
 // a plain failure, and its promotion would then install the release there. The hold is that of
