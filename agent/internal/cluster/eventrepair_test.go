@@ -95,7 +95,7 @@ func missedEvents(t *testing.T, loss float64, kill bool) {
 		time.Sleep(time.Second / 400)
 	}
 	b.Net.Loss(0)
-	// Repairs ask random members, so only the bound of docs/reference/time-bounds.md is certain.
+	// Repairs ask random members, so only the bound of docs/reference/failures.md is certain.
 	until := time.Now().Add(10 * time.Second)
 	for _, u := range got {
 		for u.count.Load() < events && time.Now().Before(until) {

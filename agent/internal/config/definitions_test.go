@@ -122,7 +122,7 @@ func TestDefinitionsOfSeveralFiles(t *testing.T) {
 func TestServicesPage(t *testing.T) {
 	t.Parallel()
 	var text []byte
-	for _, name := range []string{"services.md", "health-checks.md", "overload.md", "databases.md"} {
+	for _, name := range []string{"services.md", "health-checks.md", "../concepts.md", "databases.md"} {
 		content, err := os.ReadFile(filepath.Join("..", "..", "..", "docs", "reference", "agent", name))
 		if err != nil {
 			t.Fatal(err)

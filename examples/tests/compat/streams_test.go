@@ -53,7 +53,7 @@ func TestStoredAccessRulesOfEarlierSite(t *testing.T) {
 			if got := f.init(reader, ""); !strings.Contains(got.stderr, "convert the site") {
 				t.Errorf("init does not refuse: %+v", got)
 			}
-			_, steps, _ := strings.Cut(read(t, tree.src, "docs/reference/lbsync/nginx-access-rules.md"), "```nginx\n")
+			_, steps, _ := strings.Cut(read(t, tree.src, "docs/reference/lbsync/nginx.md"), "```nginx\n")
 			head, _, _ := strings.Cut(steps, "```")
 			f.editSites(func(site string) string {
 				headers := strings.Join(headerLines.FindAllString(site, -1), "")

@@ -151,7 +151,7 @@ func (d *dailyWork) path() {
 
 // reference compares the sessions in the reference of deploys and entries with the real output.
 func (d *dailyWork) reference() {
-	d.compare("reference/deploy/canary", "-dry-run", d.run(outside, d.login+d.script("reference/deploy/canary", "-dry-run")))
+	d.compare("reference/deploy/deploy", "-dry-run", d.run(outside, d.login+d.script("reference/deploy/deploy", "-dry-run")))
 	for _, command := range []string{"put -wait", "timeout 50s", "kv rollback", "kv get", "kv protect"} {
 		d.enter("reference/agent/entries", command, edge)
 	}

@@ -157,9 +157,9 @@ func (f *files) newKey() {
 	if old == nil {
 		f.Fatal("service init prints no key")
 	}
-	remove, last := f.adapt("reference/deploy/keys", "-remove-key", "ID", old[1]), f.hosts[len(f.hosts)-1]
+	remove, last := f.adapt("reference/deploy/files", "-remove-key", "ID", old[1]), f.hosts[len(f.hosts)-1]
 	running := f.untouched(f.name, f.hosts...)
-	f.ci.run("mkdir old; mv web.*-key old\n" + f.adapt("reference/deploy/keys", "keygen web", "web-1 web-2", strings.Join(f.hosts, " ")))
+	f.ci.run("mkdir old; mv web.*-key old\n" + f.adapt("reference/deploy/files", "keygen web", "web-1 web-2", strings.Join(f.hosts, " ")))
 	f.endsOn(web1, 1, remove, "needs the key")
 	running()
 

@@ -33,18 +33,13 @@ var guidePages = []string{
 	"reference/agent/tokens", "reference/agent/remote-access", "reference/agent/encryption",
 
 	"reference/agent/hosts", "reference/agent/change-hosts", "reference/agent/seeds",
-	"reference/agent/store-conflicts", "reference/agent/without-invitation", "reference/agent/systemd",
-	"reference/agent/status", "reference/agent/crashes", "reference/agent/host-failures",
-	"reference/agent/partitions", "reference/agent/events", "reference/agent/backup",
+	"reference/agent/store-conflicts", "reference/agent/systemd", "reference/agent/status",
+	"reference/failures", "reference/agent/events", "reference/agent/backup",
 	"reference/agent/monitoring", "reference/agent/web-ui", "reference/agent/from-serf",
 	"reference/agent/troubleshooting", "reference/agent/entries", containersPage,
 
-	"reference/deploy/canary", "reference/deploy/compose", "reference/deploy/compose-changes",
-	"reference/deploy/crashes", "reference/deploy/deploy", "reference/deploy/error-rates",
-	"reference/deploy/files", "reference/deploy/images", "reference/deploy/keys",
-	"reference/deploy/migrations", "reference/deploy/outages", "reference/deploy/pauses",
-	"reference/deploy/restart", "reference/deploy/rollback", "reference/deploy/rollouts",
-	"reference/deploy/service-init", "reference/deploy/smoke-tests", "reference/deploy/undo",
+	"reference/deploy/compose", "reference/deploy/deploy", "reference/deploy/files",
+	"reference/deploy/migrations", "reference/deploy/rollback", "reference/deploy/rollouts",
 }
 
 // example is a code block with commands, one command behind a prompt, or a command in a sentence.

@@ -105,7 +105,7 @@ func (c *cluster) blockedParts() {
 		c.run(host, "(gossip status || echo code $?) >status 2>&1 &")
 	}
 	c.await(web2, resolve, "10.0.0.12") // the wrong answer
-	report := c.script("reference/agent/crashes", "doctor -report") + "\nsudo grep -E 'hangs|blockPart' gossip-report.txt"
+	report := c.script("reference/agent/troubleshooting", "doctor -report") + "\nsudo grep -E 'hangs|blockPart' gossip-report.txt"
 	c.await(web1, report, "not read: Error asking agent: this agent hangs")
 	for host := range hangs {
 		c.awaitWithin(since[host], 2*time.Minute, host,
@@ -120,7 +120,7 @@ func (c *cluster) blockedParts() {
 	c.await(edge, "sudo cat gossip-report.txt", "==> Exiting, because this agent hangs")
 
 	c.run(edge, "sudo gossip kv put -wait color blue")
-	c.follow("reference/agent/crashes", "gossip-crashed", edge)
+	c.follow("reference/agent/troubleshooting", "gossip-crashed", edge)
 	c.await(edge, "sudo gossip kv get color", "blue")
 }
 

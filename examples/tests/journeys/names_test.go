@@ -185,7 +185,7 @@ func (c *cluster) bootThroughVPN() {
 	c.takeLookups(web2, "container")
 	c.takeLookups(web2, "unit")
 
-	c.run(web2, c.block("docs/reference/dns/boot-and-shutdown.md", "wg-quick@"))
+	c.run(web2, c.block("docs/reference/dns/agent-down.md", "wg-quick@"))
 	c.rebootWithin(bootLimit / 2)
 	c.keptNames(web2, "container")
 	c.keptNames(web2, "unit")

@@ -127,7 +127,7 @@ func (c *cluster) waves() {
 }
 
 func (c *cluster) templates() {
-	const page = "docs/reference/lbsync/envoy-traefik-caddy.md"
+	const page = "docs/reference/lbsync/templates.md"
 	c.run(edge, "sudo cp /etc/gossip/lbsync.hcl .; echo 'mistake = 1' | sudo tee -a /etc/gossip/lbsync.hcl; ! sudo systemctl reload gossip-lbsync")
 	c.run(edge, `(echo 'http = ":9479"'; cat lbsync.hcl) | sudo tee /etc/gossip/lbsync.hcl; ! sudo systemctl reload gossip-lbsync`)
 	c.await(edge, "sudo journalctl -u gossip-lbsync", "require a restart")
@@ -183,7 +183,7 @@ func (c *cluster) followsDrain() {
 }
 
 func (c *cluster) caddy() {
-	const page = "docs/reference/lbsync/envoy-traefik-caddy.md"
+	const page = "docs/reference/lbsync/templates.md"
 	c.install(edge, "/etc/caddy/Caddyfile", c.block(page, "import services.caddy"))
 	c.install(edge, "/etc/gossip/lbsync.hcl", c.block(page, `"template" "caddy"`))
 	c.run(edge, "sudo cp /usr/share/doc/gossip-lbsync/examples/caddy.tmpl /etc/gossip/; sudo systemctl reload gossip-lbsync")
@@ -205,7 +205,7 @@ func (c *cluster) traefik() {
 	c.run(edge, "sudo mkdir -p /etc/traefik/dynamic; sudo cp /usr/share/doc/gossip-lbsync/examples/traefik.yml.tmpl /etc/gossip/")
 	c.install(edge, "/etc/traefik/dynamic/routers.yml", "http: {routers: {all: {rule: 'PathPrefix(`/`)', service: web}}}")
 	c.install(edge, "/etc/gossip/lbsync.hcl", strings.NewReplacer("envoy-eds.json", "traefik.yml", "envoy/eds.json", "traefik/dynamic/services.yml").
-		Replace(c.block("docs/reference/lbsync/envoy-traefik-caddy.md", `"template" "envoy"`)))
+		Replace(c.block("docs/reference/lbsync/templates.md", `"template" "envoy"`)))
 	c.run(edge, `sudo systemctl reload gossip-lbsync; sudo systemctl stop caddy
 		sudo systemd-run -u traefik traefik --global.checkNewVersion=false --global.sendAnonymousUsage=false --entryPoints.web.address=:80 \
 			--providers.providersThrottleDuration=100ms --providers.file.directory=/etc/traefik/dynamic`)

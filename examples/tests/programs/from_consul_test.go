@@ -12,7 +12,7 @@ import (
 	"github.com/gossip/gossip/examples/internal/harness"
 )
 
-// TestMoveFromConsul follows docs/reference/agent/from-consul.md. The ports and the import are those of the guide.
+// TestMoveFromConsul follows docs/guide/from-consul.md. The ports and the import are those of the guide.
 func TestMoveFromConsul(t *testing.T) {
 	t.Parallel()
 	need(t, "curl")
@@ -20,7 +20,7 @@ func TestMoveFromConsul(t *testing.T) {
 	ctx, s := within(t), stage(t)
 	rpc, http, dns := "127.0.0.1:"+freePort(t), "127.0.0.1:"+freePort(t), "127.0.0.1:"+freePort(t)
 	local := strings.NewReplacer("/etc/consul.d", s.Dir, "10.0.0.11", "127.0.0.1", "127.0.0.1:18500", http, "127.0.0.1:18600", dns)
-	page := func(text string) string { return local.Replace(block(t, "reference/agent/from-consul", text)) }
+	page := func(text string) string { return local.Replace(block(t, "reference/agent/consul", text)) }
 	guide := func(text string) string { return local.Replace(block(t, "guide/from-consul", text)) }
 	shell := func(script string) harness.Result {
 		return must(s.Run(ctx, []string{"GOSSIP_RPC_ADDR=" + rpc, "PATH=" + s.Bin + ":" + os.Getenv("PATH")}, "/bin/sh", "-ec", script))(t)

@@ -32,7 +32,7 @@ func readPage(t *testing.T, name string) string {
 func TestDocumentation(t *testing.T) {
 	t.Parallel()
 	var page string
-	for _, name := range []string{"haproxy", "nginx", "envoy-traefik-caddy", "templates", "settings"} {
+	for _, name := range []string{"haproxy", "nginx", "templates", "settings"} {
 		page += readPage(t, "reference/lbsync/"+name+".md")
 	}
 	blocks := func(kind string) (out []string) {

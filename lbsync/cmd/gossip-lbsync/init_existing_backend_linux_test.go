@@ -23,7 +23,7 @@ func TestReplaceExistingBackend(t *testing.T) {
 		"bind :80", "bind "+s.old,
 		"10.0.0.11:8080", lbtest.Web(t, "fixed").Listener.Addr().String(),
 		"127.0.0.1:8001", testFrontend,
-	).Replace(readPage(t, "reference/lbsync/existing-backend.md"))
+	).Replace(readPage(t, "reference/lbsync/load-balancers.md"))
 	find := func(pattern string) string {
 		t.Helper()
 		match := regexp.MustCompile("(?ms)" + pattern).FindStringSubmatch(page)

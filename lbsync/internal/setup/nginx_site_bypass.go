@@ -12,7 +12,7 @@ import (
 // bypass is a way in which a request skips rules of a site.
 type bypass struct{ cause, remedy string }
 
-const convertRemedy = "convert the site to one location, as docs/reference/lbsync/nginx-access-rules.md shows"
+const convertRemedy = "convert the site to one location, as docs/reference/lbsync/nginx.md shows"
 
 // checkExtensible returns an error if the site has a bypass. init does not repair it, because only
 // the user knows for which requests a line is meant.

@@ -89,7 +89,7 @@ func TestConversionToOneLocation(t *testing.T) {
 	h.leaks("convert the site to one location", "forge X-Forwarded-For")
 	h.refuses(Request{}, "convert the site to one location")
 
-	page, _ := os.ReadFile("../../../docs/reference/lbsync/nginx-access-rules.md")
+	page, _ := os.ReadFile("../../../docs/reference/lbsync/nginx.md")
 	h.has(string(page), pingsLine+"\nlocation / {\n")
 	headers := regexp.MustCompile(`(?m)^    proxy_set_header.*\n`)
 	text := h.files[webSite]

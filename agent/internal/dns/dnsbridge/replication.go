@@ -215,7 +215,7 @@ func (r *replication) distrust() string {
 }
 
 // counts returns the counters of transfers, NOTIFY and updates, for each of them that is configured.
-// The keys are the names in docs/reference/dns/statistics.md.
+// The keys are the names in docs/reference/dns/server.md.
 func (r *replication) counts() map[string]uint64 {
 	m := map[string]uint64{}
 	if r.offered.Load() {
@@ -241,7 +241,7 @@ func (r *replication) counts() map[string]uint64 {
 	return m
 }
 
-// gauges returns the present values by the names in docs/reference/dns/statistics.md.
+// gauges returns the present values by the names in docs/reference/dns/server.md.
 func (r *replication) gauges() map[string]int {
 	m := map[string]int{}
 	if r.offered.Load() {

@@ -13,7 +13,7 @@ import (
 	"github.com/gossip/gossip/dnsserver/dnsclient"
 )
 
-// TestStatistics: gossip info, the metrics and docs/reference/dns/statistics.md have the same names, including
+// TestStatistics: gossip info, the metrics and docs/reference/dns/server.md have the same names, including
 // those for transfers, notifications and updates.
 func TestStatistics(t *testing.T) {
 	t.Parallel()
@@ -45,7 +45,7 @@ func TestStatistics(t *testing.T) {
 	if n := got.Counters["serf-agent.gossip.dns.transfers_refused"].AggregateSample; n == nil || n.Sum != 1 {
 		t.Errorf("the refused transfer is not among the metrics: %v", got.Counters)
 	}
-	handbook, err := os.ReadFile("../../../../docs/reference/dns/statistics.md")
+	handbook, err := os.ReadFile("../../../../docs/reference/dns/server.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -60,7 +60,7 @@ func TestStatistics(t *testing.T) {
 			t.Errorf("gossip info lacks %s", name)
 		}
 		if !strings.HasPrefix(name, "replies_") && !strings.HasPrefix(name, "type_") && !strings.Contains(string(handbook), "`"+name+"`") {
-			t.Errorf("docs/reference/dns/statistics.md lacks `%s`", name)
+			t.Errorf("docs/reference/dns/server.md lacks `%s`", name)
 		}
 	}
 	for _, name := range []string{"transfers_full", "notifies_sent", "update_failures", "update_held", "problems", "stale"} {

@@ -100,7 +100,7 @@ func traefikFolder() string {
 	return filepath.Join(cache, "gossip", "traefik", "bin")
 }
 
-// startTraefik starts Traefik with the settings of docs/reference/lbsync/envoy-traefik-caddy.md. It
+// startTraefik starts Traefik with the settings of docs/reference/lbsync/templates.md. It
 // reads Consul's API from the agent.
 func (c *cluster) startTraefik(program string) (*routeProxy, error) {
 	p := &routeProxy{label: traefik, tag: func(route int) string {

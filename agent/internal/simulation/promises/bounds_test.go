@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// The bounds of docs/reference/time-bounds.md. Change them there first.
+// The bounds of docs/reference/failures.md. Change them there first.
 const (
 	localBound  = 200 * time.Millisecond // a change shows on its own agent
 	spreadBound = 10 * time.Second       // a change or a started agent shows on all agents

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// The bounds of docs/reference/time-bounds.md for entries.
+// The bounds of docs/reference/failures.md for entries.
 const (
 	handlerBound = 10 * time.Second       // a handler has run, with the splay and the failures of this test
 	clockSlack   = 250 * time.Millisecond // writes that are closer together can win in any order

@@ -7,7 +7,7 @@ import (
 	"github.com/gossip/gossip/agent/client"
 )
 
-// The bounds of docs/reference/time-bounds.md for lost members.
+// The bounds of docs/reference/failures.md for lost members.
 const (
 	holdLimit     = 5 * time.Minute  // dns_stale_limit
 	probeBound    = 10 * time.Second // a hold follows the port of its instance

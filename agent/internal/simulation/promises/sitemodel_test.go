@@ -7,7 +7,7 @@ import (
 	"github.com/gossip/gossip/agent/api"
 )
 
-// The bounds of docs/reference/time-bounds.md for sites.
+// The bounds of docs/reference/failures.md for sites.
 const (
 	lostBound  = 4 * time.Second  // a gateway has a change of the other site, or reports that it is lost
 	linkBound  = 10 * time.Second // a gateway has the copy of a site that it reaches

@@ -18,7 +18,7 @@ import (
 	"time"
 )
 
-// The bounds of docs/reference/time-bounds.md.
+// The bounds of docs/reference/failures.md.
 const (
 	// Change is the time until a change shows on all agents.
 	Change = 10 * time.Second
