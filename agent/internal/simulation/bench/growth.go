@@ -31,7 +31,7 @@ func (b *bench) testHost() error {
 			return err
 		}
 		for i, step := range []string{"`agent -check`", "start", "all checks fail"} {
-			b.add(fmt.Sprintf("%d services with %s checks, %s: processor time", many, kind, step),
+			b.add(fmt.Sprintf("%d services with %s checks, %s: CPU time", many, kind, step),
 				"ms", noTarget, ms(large[i]))
 			b.add(fmt.Sprintf("%s checks, %s: relative to %d services", kind, step, few),
 				"", atMost(12), float64(large[i])/float64(small[i]))
@@ -143,7 +143,7 @@ func (b *bench) testCatalog() error {
 		return err
 	}
 
-	b.add("a change: processor time", "µs", noTarget, costs[1])
+	b.add("a change: CPU time", "µs", noTarget, costs[1])
 	b.add(fmt.Sprintf("relative to %d instances", few*perMember), "", atMost(2), costs[1]/costs[0])
 	return nil
 }

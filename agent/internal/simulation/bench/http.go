@@ -96,7 +96,7 @@ func (b *bench) testRequests() error {
 	if err != nil {
 		return err
 	}
-	b.add("`GET /v1/health/service/web` with 20 instances: processor time of a request",
+	b.add("`GET /v1/health/service/web` with 20 instances: CPU time of a request",
 		"µs", atMost(50), (after-before).Seconds()*1e6/clients/requests)
 	return nil
 }

@@ -81,7 +81,7 @@ func (c *cluster) massStart(agents string, n int, goal target) error {
 
 	c.add(what+"false failures", "", atMost(0), float64(failures))
 	c.add(what+"all know all", "s", goal, took.Seconds())
-	c.add(what+fmt.Sprintf("processor time until %v later", massAfter), "s", noTarget, used.Seconds())
+	c.add(what+fmt.Sprintf("CPU time until %v later", massAfter), "s", noTarget, used.Seconds())
 	return nil
 }
 

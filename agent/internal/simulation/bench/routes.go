@@ -114,7 +114,7 @@ func (f *routedFleet) measure(n int, firstAnswer target) error {
 		if err != nil {
 			return err
 		}
-		f.put(f.proxy.label, fmt.Sprintf("%d routes: processor time of the proxy for a request", n), "µs",
+		f.put(f.proxy.label, fmt.Sprintf("%d routes: CPU time of the proxy for a request", n), "µs",
 			relative(0.5, traefik), busy.beyond(rest).Seconds()*1e6/routeClients/requests)
 	}
 

@@ -174,7 +174,7 @@ func (b *bench) testJoinCost() error {
 			if err := errors.Join(idleErr, busyErr); err != nil {
 				return err
 			}
-			g.add(fmt.Sprintf("processor time of each of %d agents for one join", n), "ms", noTarget, busy-idle)
+			g.add(fmt.Sprintf("CPU time of each of %d agents for one join", n), "ms", noTarget, busy-idle)
 		}
 	}
 	return nil

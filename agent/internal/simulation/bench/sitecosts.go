@@ -54,7 +54,7 @@ func (f *federation) remoteQuestion() error {
 			}
 			cost := (used - idle*took/idleSeconds) * 1e6 / float64(answers)
 			costs = append(costs, cost)
-			eu.add("DNS, "+n.what+": processor time of all agents", "µs", noTarget, cost)
+			eu.add("DNS, "+n.what+": CPU time of all agents", "µs", noTarget, cost)
 		}
 		eu.add("relative to the local name", "", atMost(1.2), costs[1]/costs[0])
 	}
@@ -284,7 +284,7 @@ func (s *site) changeCosts(other *site) error {
 	}{{"an agent", ordinary}, {"a gateway", gateways}}
 	for _, role := range roles {
 		for _, i := range role.agents {
-			s.add("a change in that site: processor time of "+role.name, "µs", noTarget,
+			s.add("a change in that site: CPU time of "+role.name, "µs", noTarget,
 				(otherChanges[i].cpu-idle[i].cpu)/changes)
 			s.add("bytes that "+role.name+" sends for it in its own site", "B", noTarget,
 				(otherChanges[i].local-idle[i].local)/changes)
@@ -292,7 +292,7 @@ func (s *site) changeCosts(other *site) error {
 	}
 	for _, i := range ordinary {
 		if i != offering[1] { // the writer has more to do
-			s.add("an agent's processor time for it, relative to a change in its own site", "", noTarget,
+			s.add("an agent's CPU time for it, relative to a change in its own site", "", noTarget,
 				(otherChanges[i].cpu-idle[i].cpu)/(ownChanges[i].cpu-idle[i].cpu))
 		}
 	}

@@ -171,7 +171,7 @@ func (f *federation) failOver(balanced *probe) error {
 	}
 
 	asked, other := names.count(began, eu.addrs(offering[1]), us.addrs(offering...), ap.addrs(offering...))
-	eu.sum("questions during both failovers", noTarget, asked)
+	eu.sum("queries during both failovers", noTarget, asked)
 	eu.sum("of these without an answer in 2 s, or without an instance", atMost(0), other)
 	return nil
 }

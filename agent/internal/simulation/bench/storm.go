@@ -266,7 +266,7 @@ func (c *webCluster) readCost() error {
 		})
 	})
 	if err == nil {
-		c.add(c.row("a health request, processor time of all"), "µs", relative(1, consul),
+		c.add(c.row("a health request, CPU time of all"), "µs", relative(1, consul),
 			used.Seconds()*1e6/clients/requests)
 	}
 	return err
@@ -287,7 +287,7 @@ func (c *webCluster) storm(cost, end target) error {
 		return err
 	})
 	if err == nil {
-		c.add(c.row("storm, processor time of all"), "s", cost, used.Seconds())
+		c.add(c.row("storm, CPU time of all"), "s", cost, used.Seconds())
 		c.add(c.row("all are right again, from the start of the storm"), "s", end, took.Seconds())
 	}
 	return err

@@ -40,7 +40,7 @@ func (b *bench) testSync() error {
 	if err != nil {
 		return err
 	}
-	b.add("processor time of the agent to register all instances", "s", noTarget, used.Seconds())
+	b.add("CPU time of the agent to register all instances", "s", noTarget, used.Seconds())
 
 	if f.lb, err = web.startBalancerWith(0, syncServices, "", ""); f.lb == nil {
 		return err // nil if HAProxy is not installed
@@ -145,7 +145,7 @@ func (f *syncedFleet) measure(program string) error {
 		f.put(program, "a critical instance gets no more requests", "ms", relative(0.5, consulTemplate), ms(time.Since(began)))
 		f.sleep(interval - time.Since(began))
 	}
-	f.put(program, "processor time for 3 s with one such change", "ms", relative(0.5, consulTemplate),
+	f.put(program, "CPU time for 3 s with one such change", "ms", relative(0.5, consulTemplate),
 		ms(f.allCPU()-before)/changes)
 	return nil
 }

@@ -159,8 +159,8 @@ func (t *tools) timeStatus(what string) error {
 
 		t.increase(gossip, "runs of `gossip status` that lack answers", atMost(0), incomplete)
 		t.add(what, "s", atMost(3), time.Since(began).Seconds())
-		t.add(what+": processor time of the agent", "s", noTarget, used.Seconds())
-		t.add(what+": processor time of the command", "s", noTarget, command.Seconds())
+		t.add(what+": CPU time of the agent", "s", noTarget, used.Seconds())
+		t.add(what+": CPU time of the command", "s", noTarget, command.Seconds())
 		t.add("states of services that it asks for, with repeats by TCP", "", noTarget, float64(t.others.records.Load()))
 	}
 	return nil
@@ -195,7 +195,7 @@ func (t *tools) browser() error {
 		{what: "page: the list of services opens", metric: "ms/services"},
 		{what: "page: a service opens", metric: "ms/service"},
 		{what: "page: its longest task", metric: "ms/longest-task"},
-		{what: "page: its longest task, processor time", metric: "cpu-ms/longest-task"},
+		{what: "page: its longest task, CPU time", metric: "cpu-ms/longest-task"},
 	}
 	return inTurn(rows, func(r goRow) error {
 		r.unit = "ms"
@@ -246,7 +246,7 @@ func (t *tools) syncHAProxy() error {
 			return err
 		}
 		t.add("a critical instance leaves HAProxy", "ms", noTarget, ms(time.Since(began)))
-		t.add("processor time of `gossip-lbsync` until then", "ms", noTarget, ms(used))
+		t.add("CPU time of `gossip-lbsync` until then", "ms", noTarget, ms(used))
 	}
 
 	memory, err := daemon.agents[0].memory("RssAnon")

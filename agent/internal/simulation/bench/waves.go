@@ -42,7 +42,7 @@ func (b *bench) testScaling() error {
 	}
 	large, err := b.deployCost(many, deploysInRow, atMost(60))
 	if err == nil {
-		b.add(fmt.Sprintf("processor time of each agent, %d agents against %d", many, few), "times", atMost(4), large/small)
+		b.add(fmt.Sprintf("CPU time of each agent, %d agents against %d", many, few), "times", atMost(4), large/small)
 	}
 	return err
 }
@@ -88,7 +88,7 @@ func (c *webCluster) timeDeploys(n, deploys int, goal target) (float64, error) {
 		baseline := ms(idle) * time.Since(began).Seconds() / settleTime.Seconds()
 		costs = append(costs, (ms(used)-baseline)/float64(n))
 		c.add(c.row("time of the command"), "s", goal, took.Seconds())
-		c.add(c.row("processor time of each for one deploy, above idle"), "ms", noTarget, costs[k])
+		c.add(c.row("CPU time of each for one deploy, above idle"), "ms", noTarget, costs[k])
 	}
 	return median(costs), nil
 }
