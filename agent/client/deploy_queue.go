@@ -20,9 +20,6 @@ const queuePoll = time.Second
 // requestRollout asks the agent to start the rollout, or with dryRun to plan it. It waits while the cluster
 // is at its limit of rollouts, as after a commit that changes many services, and during a new outage.
 // Its test is in simulation/clusters/rollouts/deploy_queue_test.go.
-//
-// The client waits, and not the agent. The agent does not notice that the client of a running
-// request has gone, so it would start the deploys of cancelled jobs.
 func (d *deploy) requestRollout(ctx context.Context, dryRun bool) (api.Rollout, error) {
 	stableBefore := d.stable()
 	for {

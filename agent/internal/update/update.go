@@ -92,6 +92,8 @@ type Request struct {
 	MinHealthy int
 	// Queue, if it is set, lets at most a quarter of the instances be updated at once. The update waits
 	// so long for each group of updates that can be ahead of it. That time does not count towards Wait.
+	// Nor does it shorten the command's -timeout: a command that is stopped halfway leaves its
+	// instance down.
 	Queue *time.Duration
 	// NotLast has the names of services of which another instance must serve until the drain is complete.
 	NotLast []string

@@ -47,6 +47,8 @@ ExecStart=sh -c 'sleep infinity | calls http ` + sharedHTTP + ` & sleep infinity
 ExecStop=sleep 5
 StandardOutput=append:/var/log/shop.json`
 
+// TestCalls follows the guide's page on calling a service, with default clients, gRPC, and long
+// sessions to databases. Its clients in Java and Node run from this machine, in a host's network.
 func TestCalls(t *testing.T) {
 	t.Cleanup(func() { manual.noteSkip(t) })
 	needRoot(t, "java", "javac", "node", "nsenter")

@@ -46,6 +46,8 @@ for n in $(seq 100000); do
 	sleep 0.2
 done`
 
+// TestCombinedRecipes reboots hosts that have monitoring, files, a worker and Redis, one of them
+// slowly.
 func TestCombinedRecipes(t *testing.T) { runJourney(t, (*cluster).combinedRecipes) }
 
 // combinedRecipes follows the guide for monitoring, files, a worker and a Redis on both web hosts, and

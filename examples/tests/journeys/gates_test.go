@@ -9,6 +9,8 @@ import (
 	"time"
 )
 
+// TestEmergencies deploys while the shop is broken. Its faults are only in the images that the test
+// builds.
 func TestEmergencies(t *testing.T) { runJourney(t, (*cluster).emergencies) }
 
 func TestSlowContainers(t *testing.T) {

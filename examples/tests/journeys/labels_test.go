@@ -19,6 +19,7 @@ const (
 	routeTime = 5 * time.Second
 )
 
+// TestLabels follows the guide's page on containers.
 func TestLabels(t *testing.T) { runJourney(t, (*cluster).labelsJourney) }
 
 // labelsJourney follows the page on containers. No request may fail.

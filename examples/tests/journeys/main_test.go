@@ -56,4 +56,6 @@ func runJourney(t *testing.T, journey func(*cluster), earlier ...string) {
 	manual.add(c)
 }
 
+// TestTutorial follows the guides, and compares the output on their pages with that of the
+// commands. Without the tag long, only its beginning runs.
 func TestTutorial(t *testing.T) { runJourney(t, (*cluster).tour) }

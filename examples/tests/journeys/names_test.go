@@ -58,6 +58,7 @@ ExecStart=nft 'add table inet tunnel; add chain inet tunnel in { type filter hoo
 END
 sudo systemctl add-wants multi-user.target wg-quick@mesh no-tunnel; sudo systemctl start wg-quick@mesh`
 
+// TestNames looks up names while a host boots, shuts down or has no agent.
 func TestNames(t *testing.T) { runJourney(t, (*cluster).namesJourney) }
 
 // namesJourney looks up names on web-2 while it boots, shuts down, or has no agent.

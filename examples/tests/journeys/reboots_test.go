@@ -20,6 +20,8 @@ def ship(number):
         ship_at_once(Order.objects.latest("pk").pk)
 END`
 
+// TestReboots reboots the shop's hosts with the guide's loop, under requests and jobs. It upgrades
+// a host that the last version has set up.
 func TestReboots(t *testing.T) { runJourney(t, (*cluster).rebootsJourney, lastVersion(t)) }
 
 // rebootsJourney reboots the web hosts of the shop with the loop of the guide. Both also run a worker.

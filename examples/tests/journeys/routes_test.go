@@ -10,6 +10,7 @@ import (
 	"time"
 )
 
+// TestRoutes follows the guide's page on routes.
 func TestRoutes(t *testing.T) { runJourney(t, (*cluster).routesJourney) }
 
 // routesJourney follows the page on routes, on the set-up of "three hosts". No request may fail, or

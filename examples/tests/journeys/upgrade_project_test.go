@@ -21,8 +21,13 @@ const wholeProject = webService + `
 volumes: {data: {}}
 configs: {limits: {content: small}}`
 
-func TestProjectOfVersion5(t *testing.T)    { upgradeProject(t, "0.5.0", false) }
-func TestProjectOfVersion6(t *testing.T)    { upgradeProject(t, "0.6.0", true) }
+// TestProjectOfVersion5 stops all agents of that version, and then upgrades a Compose project that
+// its installer has recorded.
+func TestProjectOfVersion5(t *testing.T) { upgradeProject(t, "0.5.0", false) }
+
+// TestProjectOfVersion6 is TestProjectOfVersion5 for a release with files.
+func TestProjectOfVersion6(t *testing.T) { upgradeProject(t, "0.6.0", true) }
+
 func TestProjectOfLastVersion(t *testing.T) { upgradeProject(t, lastVersion(t), true) }
 
 // upgradeProject upgrades a host whose installer has the records of an earlier version. From the last

@@ -40,6 +40,8 @@ type watcher struct {
 	last string // the version of the last release
 }
 
+// TestWatcher has what needs a real Docker beyond TestLabels: labels, signals, crashes, reused
+// ports, restarts of Docker, a downgrade, and the watcher's cost.
 func TestWatcher(t *testing.T) { runJourney(t, (*cluster).watcherJourney, lastVersion(t)) }
 
 func (c *cluster) watcherJourney() {

@@ -31,7 +31,8 @@ const testedPeers = 2
 type PortTest struct {
 	Addr netip.AddrPort
 	// Peers are other servers of its service. Their answers show how long a connection takes now, and
-	// that this host is not the cause.
+	// that this host is not the cause. The agent cannot supply that time: it knows no round trip
+	// above its probe timeout.
 	Peers []netip.AddrPort
 	// Reloads means that a bypass costs a reload, and so needs more evidence.
 	Reloads bool

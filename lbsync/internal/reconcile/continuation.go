@@ -16,7 +16,8 @@ import (
 
 // A new table of routes replaces the loop as often as once a second. This file lets the new loop
 // continue the old one, whose settings are the same. Otherwise frequent new routes would restart
-// drain.timeout, the times of held removals, and the counters that a deploy watches.
+// drain.timeout, the times of held removals, and the counters that a deploy watches. They would
+// also interrupt a slow check, read all backends again, and load a template that is being edited.
 
 // maxPassWait limits AwaitPasses, so that a target that hangs delays no other for long.
 const maxPassWait = 3 * time.Second

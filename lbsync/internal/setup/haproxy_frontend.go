@@ -223,7 +223,7 @@ func (f facts) frontends(main change) (all []frontend) {
 }
 
 // bindsBarePort reports whether a line is "bind :PORT", and names no interface either. For TCP and
-// gRPC, that is a leak, while "bind 0.0.0.0:PORT" records the user's choice.
+// gRPC, that exposes a service by accident, while "bind 0.0.0.0:PORT" records the user's choice.
 func bindsBarePort(l conf.Line) bool {
 	return l.Is("bind") && len(l.Words) > 1 && strings.LastIndex(l.Words[1], ":") == 0 && !slices.Contains(l.Words, "interface")
 }

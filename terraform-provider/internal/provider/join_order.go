@@ -35,8 +35,8 @@ const (
 )
 
 // joinNeeds has the resources and actions that need a join when they are new, without "gossip_".
-// Keys are missing, because a join can need them. So is the barrier, which may wait for the agent
-// before its join.
+// Keys are missing, because a join can need them. The barrier is missing, because it may wait for
+// the agent before its join.
 var joinNeeds = map[string]joinNeed{
 	"deploy":           firstJoin,
 	"entry":            firstJoin,

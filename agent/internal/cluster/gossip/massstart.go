@@ -21,7 +21,8 @@ import (
 //   - probes the hosts of members instead of their agents, because each suspicion is gossiped to all;
 //   - sends each join once. Exchanges of state (package antientropy) bring them in bulk.
 //
-// Polls and sweeps rest, too, because members that have not started yet look like a lost majority.
+// Members that have not started yet look like a lost majority. So the agent also makes no sweeps,
+// and fewer polls (cluster/holds.go).
 
 const (
 	// burstJoins is the number of recent joins above which they are a burst. A join counts less by a
