@@ -21,7 +21,7 @@ const (
 	// release would give a new host name a site without the user's access rules.
 	passingMark = mark + " Forwarding headers pass. Later runs keep your edits."
 	// grpcMark replaces frontMark for gRPC. The lines of such a frontend could also be edits of one
-	// for HTTP.
+	// for HTTP. It replaces the forwarding headers of all peers, also of private ones.
 	grpcMark = mark + " For gRPC. Later runs keep your edits."
 
 	challengePath = "/.well-known/acme-challenge/"
