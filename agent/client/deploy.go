@@ -345,7 +345,7 @@ func (d *deploy) finish(ctx context.Context) error {
 				continue
 			}
 			if again := d.awaitRetry(ctx); !again {
-				return fmt.Errorf("the deploy of %s has lost its driver %s, and this agent cannot take over: %w",
+				return fmt.Errorf("the deploy of %s has lost its coordinator %s, and this agent cannot take over: %w",
 					d.id, r.Driver, err)
 			}
 		case r.NeedsApproval && d.AwaitApproval:

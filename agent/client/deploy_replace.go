@@ -187,6 +187,6 @@ func (d *deploy) repeatsPaused(other *api.Deploy) bool {
 // takeOver makes this agent the driver, by resuming the rollout. It names the revision, so that the
 // resume cannot approve a wave that has just ended.
 func (d *deploy) takeOver(ctx context.Context, r api.Rollout) error {
-	d.note("the driver %s is lost; taking over", r.Driver)
+	d.note("the coordinator %s is lost; taking over", r.Driver)
 	return d.control(ctx, api.RolloutControlRequest{ID: r.ID, Action: api.RolloutResume, Revision: r.Revision})
 }

@@ -17,7 +17,7 @@ has_tag_service() {
 		# The tag svc:gossip only lets Prometheus find the agent, which serves it to the end.
 		[ "$name" != gossip ] || continue
 		if [ -z "$(timeout 5 gossip service ls -- "$name" 2>/dev/null)" ]; then
-			echo "gossip: warning: names end early at a shutdown, because the service $name is only a tag;" \
+			echo "gossip: warning: DNS names stop resolving early in a shutdown, because the service $name is only a tag;" \
 				"define it with 'sudo gossip service init'" >&2
 			return 0
 		fi
@@ -63,7 +63,7 @@ check_order() {
 	status=0
 	for unit; do
 		if printf '%s\n' "$earlier" | grep -qxF "$unit"; then
-			echo "gossip: warning: $unit has no names at boot and at a shutdown, because the agent or the resolver" \
+			echo "gossip: warning: $unit cannot resolve gossip names at boot and shutdown, because the agent or the resolver" \
 				"starts after it; remove that order (see: systemctl list-dependencies --after --all $self)" >&2
 			status=1
 		fi

@@ -3,7 +3,7 @@ tags      = { role = "web", port = "18083", zone = "east" }
 
 event_handlers = ["user:deploy=./deploy"]
 
-# The agents share one machine, so each has its own ports and folder.
+# The agents share one machine, so each has its own ports and directory.
 bind      = "127.0.0.1:17903"
 rpc_addr  = "127.0.0.1:17303"
 dns_addr  = "127.0.0.1:18603"

@@ -19,7 +19,7 @@ target "nginx" "www" {
   config = "nginx.conf"
   file {
     dest = "upstream.conf"
-    # Without -p, nginx would put its files into a folder of root.
+    # Without -p, nginx would put its files into a directory of root.
     check_installed = ["nginx", "-t", "-q", "-p", ".", "-c", "nginx.conf"]
   }
   reload {

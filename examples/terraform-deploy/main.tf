@@ -1,5 +1,5 @@
-# From nothing to a release in one apply: makes an invitation, starts three agents with it, founds
-# the cluster, and rolls out a release.
+# From nothing to a release in one apply: makes an invitation, starts three agents with it,
+# bootstraps the cluster, and rolls out a release.
 
 terraform {
   required_providers {

@@ -25,7 +25,7 @@ func main() {
 	o := options{changed: func(name string) { fmt.Println("publish: wrote", name) }}
 	flag.StringVar(&o.from, "from", "", "`DIRECTORY` with the files of \"make release\"")
 	flag.StringVar(&o.to, "to", "", "`DIRECTORY` to add them to")
-	flag.StringVar(&o.site, "site", "", "`DIRECTORY` with the pages of \"make site\", if the folder should have them")
+	flag.StringVar(&o.site, "site", "", "`DIRECTORY` with the pages of \"make site\", to publish them, too")
 	flag.StringVar(&o.key, "key", "", "fingerprint or address of the `KEY` in GnuPG that signs")
 	flag.StringVar(&o.oldKey, "old-key", "", "`KEY` whose signatures are accepted, and replaced")
 	flag.Parse()

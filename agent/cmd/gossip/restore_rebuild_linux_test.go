@@ -113,7 +113,7 @@ func TestBackupAndRestore(t *testing.T) {
 	old.stop(t, syscall.SIGKILL)
 	on(old, restore+" -yes -found"+old.options(), 1, "start it, and run the command again")
 	on(old, restore+" -yes -found", 1, "Error connecting")
-	on(first, restore+" -check"+first.options(), 0, `It will found the cluster "prod" again`)
+	on(first, restore+" -check"+first.options(), 0, `It will rebuild the cluster "prod" from the backup`)
 	on(first, restore+first.options(), 1, "answer y")
 	if _, err := os.Stat(filepath.Join(first.dir, "data")); err == nil {
 		t.Fatal("a refused restore has written files")

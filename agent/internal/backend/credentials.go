@@ -58,7 +58,7 @@ func (b *Backend) ReportUnsavedToken(err error) {
 		Level:  api.LevelWarn,
 		Code:   codes.CredentialFile,
 		Text:   "administrators and handlers have no local token: " + err.Error(),
-		Remedy: "make the folder writable for the service, and restart the agent",
+		Remedy: "make the directory writable for the service, and restart the agent",
 	}
 	b.log.Error(f.Text)
 	b.unsavedToken.Store(&f)

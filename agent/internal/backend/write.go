@@ -96,7 +96,7 @@ func (b *Backend) writeEntries(ctx context.Context, req api.KVWriteRequest) (api
 	changedSome := len(resp.Entries) > len(resp.Unchanged)
 	if errUnsynced := b.cfg.Entries.Synced(); errUnsynced != nil && changedSome {
 		resp.Warnings = append(resp.Warnings,
-			"this write also wins over a freeze or a protection that this agent has missed: "+errUnsynced.Error())
+			"this write also overrides any freeze or protection that this agent has missed: "+errUnsynced.Error())
 	}
 	b.awaitOwners(req.Writes)
 	b.reportBypasses(req, &resp, rollouts, newlyProtected)

@@ -67,7 +67,7 @@ func (c *Env) RPCFlags(fs *flag.FlagSet) *RPCOptions {
 	fs.StringVar(&o.auth, "rpc-auth", "",
 		"`TOKEN`: token for the RPC of the agent (default $GOSSIP_RPC_AUTH, else $SERF_RPC_AUTH)")
 	fs.StringVar(&o.tokenFile, "token-file", "",
-		"`FILE`: file with the token, which keeps it out of the list of processes (default $GOSSIP_TOKEN_FILE)")
+		"`FILE`: file with the token, which keeps it out of the process list (default $GOSSIP_TOKEN_FILE)")
 	fs.StringVar(&o.tokenFile, "rpc-auth-file", "", "`FILE`: same as -token-file")
 	return o
 }

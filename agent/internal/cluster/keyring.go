@@ -46,7 +46,7 @@ func (c *Cluster) openKeyring(inv *invitation.Invitation) (err error) {
 	}
 	switch {
 	case errors.Is(err, keyfile.ErrOtherCluster):
-		return fmt.Errorf("%w; to give this host the key of the invitation all the same, delete that file and %s",
+		return fmt.Errorf("%w; to give this host the key of the invitation anyway, delete that file and %s",
 			err, keyfile.HistoryPath(path))
 	case err != nil:
 		return err

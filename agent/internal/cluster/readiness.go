@@ -53,7 +53,7 @@ func (c *Cluster) synced() bool {
 	}
 
 	if s.Met.IsZero() && !s.WaitUntil.IsZero() {
-		c.log.Warn("none of the members from before the restart answers; DNS answers without them from now on",
+		c.log.Warn("no member known before the restart responds; DNS now answers without these members",
 			"members", len(c.saved()))
 	}
 	c.mu.Lock()

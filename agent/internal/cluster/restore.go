@@ -42,7 +42,7 @@ func (c *Cluster) restore() error {
 
 	err := c.openSnapshot(path)
 	if err != nil && c.cfg.SnapshotPath != "" {
-		return fmt.Errorf("%w (-snapshot wants a file in a folder that exists and can be written to)", err)
+		return fmt.Errorf("%w (-snapshot must name a file in an existing, writable directory)", err)
 	}
 	if err != nil {
 		c.log.Warn("this agent will not remember its cluster after a restart", "err", err)

@@ -211,7 +211,7 @@ func (s *Store) Start(start Start) {
 		ctx, cancel := context.WithTimeout(ctx, cfg.HandlerGrace)
 		defer cancel()
 		if err := s.handlers.Stop(ctx); err != nil {
-			s.log.Warn("handlers of entries are still running; they are left alone")
+			s.log.Warn("handlers of entries are still running; the agent does not stop them")
 		}
 		return nil
 	})

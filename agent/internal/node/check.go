@@ -36,7 +36,7 @@ func (a *Agent) Check(ctx context.Context) error {
 			continue
 		}
 		if _, err := os.Stat(filepath.Dir(file.path)); err != nil {
-			add(fmt.Errorf("the folder of %s must exist: %w", file.setting, err))
+			add(fmt.Errorf("the directory of %s must exist: %w", file.setting, err))
 		}
 	}
 

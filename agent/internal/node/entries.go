@@ -77,7 +77,7 @@ func (a *Agent) openKV() error {
 			return fmt.Errorf("cannot put the entries of the former cluster aside: %w", err)
 		}
 		if err := nodedir.Consume(a.cfg.DataDir, nodedir.FounderFile, invitedStore, a.storeSync.Declare); err != nil {
-			return fmt.Errorf("cannot found the cluster: %w", err)
+			return fmt.Errorf("cannot bootstrap the cluster: %w", err)
 		}
 	}
 

@@ -120,7 +120,7 @@ func (a *Agent) concealOutput() {
 	file := logqueue.NewOutput(logs.File(filepath.Join(a.dataDir, name)), func(text string) []byte {
 		return logs.Line(logs.Format(a.cfg.LogFormat), hclog.Warn, "agent", text)
 	})
-	a.logs.Conceal(file, "(see "+name+" in the data folder)")
+	a.logs.Conceal(file, "(see "+name+" in the data directory)")
 	a.life.OnStop(name, func(context.Context) error {
 		file.Close(time.Second)
 		return nil

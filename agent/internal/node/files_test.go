@@ -156,7 +156,7 @@ func TestDataDirThatCannotBeUsed(t *testing.T) {
 			"tag":         c.UpdateTags(ctx, map[string]string{"a": "b"}, nil),
 			"maintenance": c.ServiceMaintenance(ctx, api.ServiceMaintenanceRequest{On: true}),
 		} {
-			if !strings.Contains(fmt.Sprint(got), "data_dir: unusable folder") {
+			if !strings.Contains(fmt.Sprint(got), "data_dir: unusable directory") {
 				t.Errorf("agent %s, %s: got %v", name, what, got)
 			}
 		}

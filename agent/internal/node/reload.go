@@ -100,7 +100,7 @@ func (a *Agent) Reload(cfg config.Config) (config.Config, error) {
 	// keyring file needs a restart, too.
 	needRestart := a.backend.WithKeyring(a.settings.Kept(cfg))
 	if len(needRestart) > 0 {
-		a.log.Warn("settings that changed are taken over by a restart only", "settings", strings.Join(needRestart, ", "))
+		a.log.Warn("some changed settings require a restart", "settings", strings.Join(needRestart, ", "))
 	}
 
 	// Apply the remaining settings.

@@ -167,7 +167,7 @@ func (a *Agent) startEvents() error {
 		ctx, cancel := context.WithTimeout(ctx, handlerGrace)
 		defer cancel()
 		if err := a.handlers.Stop(ctx); err != nil {
-			a.log.Warn("event handlers are still running; they are left alone")
+			a.log.Warn("event handlers are still running; the agent does not stop them")
 		}
 		return nil
 	})

@@ -44,7 +44,7 @@ func (a *Agent) HandlersBusy() bool { return a.EventsBusy() || a.runningScripts.
 func (a *Agent) saveEvents(events []handler.Unstarted) error {
 	switch {
 	case a.dataDir == "":
-		return errors.New("the agent has no data folder")
+		return errors.New("the agent has no data directory")
 	case a.removed.Load(): // its next start may be in another cluster
 		return errors.New("the host has left its cluster")
 	}

@@ -21,7 +21,7 @@ import (
 )
 
 // ErrUnusable means that the folder cannot be created or locked, has no data, and is not in use.
-var ErrUnusable = errors.New("unusable folder")
+var ErrUnusable = errors.New("unusable directory")
 
 // Config describes the agent.
 type Config struct {
@@ -170,12 +170,12 @@ func (d *Dir) takeOver() error {
 		paths[i] = f.path
 		_ = f.recordName() // so that its name is still known after the operator has renamed it
 	}
-	return fmt.Errorf("the host name %q has no folder, and several may have the data of this host: %s; %s",
+	return fmt.Errorf("the host name %q has no directory, and several may have the data of this host: %s; %s",
 		d.cfg.Node, strings.Join(paths, ", "), d.remedy())
 }
 
 func (d *Dir) remedy() string {
-	return fmt.Sprintf("to use a folder, rename it to %s; to start without data, set node_name", d.cfg.Path)
+	return fmt.Sprintf("to use a directory, rename it to %s; to start without data, set node_name", d.cfg.Path)
 }
 
 // rename moves a locked folder to the path of this agent. unlock releases its lock.

@@ -190,7 +190,7 @@ func TestNoTakeOver(t *testing.T) {
 		d.write("b", storeFile, "b")
 		for range 2 { // a refusal must leave no folder that the next start would use
 			_, err := d.open("c", hostName)
-			want := d.path("a") + ", " + d.path("b") + "; to use a folder, rename it to " + d.path("c")
+			want := d.path("a") + ", " + d.path("b") + "; to use a directory, rename it to " + d.path("c")
 			if err == nil || errors.Is(err, ErrUnusable) || !strings.Contains(err.Error(), want) {
 				d.Fatalf("got %v, want a refusal with %q", err, want)
 			}

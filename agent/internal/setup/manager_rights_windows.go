@@ -66,7 +66,7 @@ func serviceSID(name string) string {
 func (m scm) makeDirs(log *undoLog) error {
 	for _, f := range m.folders() {
 		if err := f.make(log); err != nil {
-			return fmt.Errorf("cannot set up the folder %s: %w", f.path, err)
+			return fmt.Errorf("cannot set up the directory %s: %w", f.path, err)
 		}
 	}
 	return m.resetContents(log)

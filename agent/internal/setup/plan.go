@@ -166,14 +166,14 @@ func otherCluster(name string, inv invitation.Invitation, sameStore bool, opts O
 			"If its service was only started too early, or to change the cluster, " + move)
 	case opts.Found:
 		return fmt.Errorf("this host belongs to %s already, and '%s' invites others to it. "+
-			"To found a new one, %s", describe(name), suggest.Command("gossip invite"), move)
+			"To create a new one, %s", describe(name), suggest.Command("gossip invite"), move)
 	case sameStore && name == inv.Cluster:
 		return errors.New("this host belongs to that cluster, but has never had the key of this invitation. " +
 			"If the invitation is old, the host does not need it. If the host has missed a change of the key, add -move")
 	case name == inv.Cluster:
-		return errors.New("this host has run with other keys than that of the invitation. " +
+		return errors.New("this host has used keys that differ from the invitation's key. " +
 			"If 'gossip init' ran again on a reinstalled host, " +
-			"it has founded a second, empty cluster: run '" +
+			"it has created a second, empty cluster: run '" +
 			suggest.Command("gossip invite") + "' here, " +
 			"and '" + suggest.Command("gossip join -move") +
 			"' with that invitation on the reinstalled host. " +

@@ -97,7 +97,7 @@ func (s *Sync) found(req api.ClusterFoundRequest) (bool, error) {
 
 	// The cluster may exist elsewhere.
 	if err := s.cfg.Cluster.Contacts().Elsewhere; err != nil && !req.Force {
-		return false, fmt.Errorf("nothing was founded: %w; to found all the same, use -force", err)
+		return false, fmt.Errorf("the cluster was not bootstrapped: %w; to bootstrap it anyway, use -force", err)
 	}
 
 	if req.Restoring {
@@ -108,17 +108,17 @@ func (s *Sync) found(req api.ClusterFoundRequest) (bool, error) {
 
 	// Silent seeds prevent a founding, unless an earlier request has begun a restore.
 	if s.awaitsSeeds() && !s.restoring && !req.Force {
-		return false, errors.New("nothing was founded: no seed has answered, so the cluster may run without them; " +
+		return false, errors.New("the cluster was not bootstrapped: no seed has answered, so the cluster may run without them; " +
 			"if it does, print a new invitation with '" +
 			suggest.Command("gossip invite") + "' on a member; if all its hosts are lost, use -force")
 	}
 
-	s.log.Info("founding the cluster", "store", s.admission.ID().Name)
+	s.log.Info("bootstrapping the cluster", "store", s.admission.ID().Name)
 	err := s.Declare()
 	s.cfg.Cluster.Found()
 	s.cfg.Repairs.Wake()
 	if err != nil {
-		return true, fmt.Errorf("the cluster is founded, but this agent cannot save that: %w", err)
+		return true, fmt.Errorf("the cluster is bootstrapped, but this agent cannot save that: %w", err)
 	}
 	return true, nil
 }

@@ -42,7 +42,7 @@ type Stage struct {
 func New(bin string) (*Stage, error) {
 	bin, err := filepath.Abs(bin)
 	if err != nil {
-		return nil, fmt.Errorf("folder of programs: %w", err)
+		return nil, fmt.Errorf("directory of programs: %w", err)
 	}
 	dir, err := os.MkdirTemp("", "gossip-")
 	if err != nil {

@@ -26,8 +26,8 @@ func (f *files) refusedFolders() {
 		"mkfifo pipe":                       "no regular file",
 		"mkdir .git":                        "part of a repository",
 		"rm -r ./*":                         "has no file",
-		"cp ../web.deploy-key certs/ci.pem": "certs/ci.pem has a key",
-		"cp ../web.host-key .":              "web.host-key has a key",
+		"cp ../web.deploy-key certs/ci.pem": "certs/ci.pem contains a gossip key",
+		"cp ../web.host-key .":              "web.host-key contains a gossip key",
 	} {
 		f.ci.ends(1, "ulimit -d 262144; timeout 30 "+f.ci.branch(edit).command("v3"), cause)
 	}

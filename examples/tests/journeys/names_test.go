@@ -213,12 +213,12 @@ func (c *cluster) agentOfTagsStopsAtOnce() {
 
 // agentAfterDocker orders the agent by way of a unit, whose file alone has that order.
 func (c *cluster) agentAfterDocker() {
-	const warning = "warning: docker.service has no names"
+	const warning = "warning: docker.service cannot resolve gossip names"
 	c.run(web2, `printf '[Unit]\nAfter=docker.service\nBefore=gossip.service\n' | sudo tee -a /etc/systemd/system/web.service`)
 	c.await(web2, "sudo apt install -y --reinstall ./gossip_"+packageVersions(c.T, threeHosts)[0]+"_amd64.deb", warning)
 	c.await(web2, "gossip dns check >/dev/null", warning)
 	c.run(web2, "sudo gossip service init jobs -worker -run /usr/bin/true -unit web -no-wait")
-	c.await(web2, "gossip dns check >/dev/null", "warning: web.service has no names")
+	c.await(web2, "gossip dns check >/dev/null", "warning: web.service cannot resolve gossip names")
 
 	c.rebootWithin(bootLimit / 2)
 	c.await(web2, "systemctl is-active gossip web", "active active")

@@ -11,7 +11,7 @@ import (
 
 const (
 	targetHelp  = "TARGET is KIND/NAME, for example haproxy/edge."
-	orderHelp   = "The order ends after -for, or with resume."
+	orderHelp   = "The effect ends after -for, or with resume."
 	signalsHelp = `Signals:
   HUP   reload the configuration and templates
   USR1  compare all load balancers with the members now`
@@ -34,12 +34,12 @@ var flagHelp = []struct{ name, value, text string }{
 	{"host", "NAME", "host name of the service, so that services share a port; may be repeated"},
 	{"routes", "", "give each service the routes that its tags route=HOST[/PATH] ask for"},
 	{"domain", "NAME", "allow routes for this name, and one label below it; may be repeated"},
-	{"cert", "PATH", "certificate for -host or -domain: a folder of certbot, or a PEM file; adds\nHTTPS on port 443, and a redirect to it"},
+	{"cert", "PATH", "certificate for -host or -domain: a certbot directory, or a PEM file; adds\nHTTPS on port 443, and a redirect to it"},
 	{"cert-key", "FILE", "private key, if it is not in -cert"},
 	{"trusted-proxy", "CIDR", "keep the forwarding headers from this network; may be repeated"},
 	{"mode", "http|tcp|grpc", "protocol of the service; tcp and grpc (without TLS) require HAProxy;\ndefault http"},
 	{"remove", "", "remove what init wrote for the service, or only for its -host or -listen"},
-	{"name", "NAME", "name of the backend or upstream; default: that of the service"},
+	{"name", "NAME", "name of the backend or upstream; default: the service name"},
 	{"restart", "", "allow a restart of HAProxy, which closes the connections of other frontends"},
 	{"take-over", "", "share the port with other sites of nginx, and take all requests for other\nnames than theirs"},
 	{"unit", "NAME", "systemd service of the load balancer; default haproxy or nginx"},
@@ -52,7 +52,7 @@ var flagHelp = []struct{ name, value, text string }{
 	{"live", "", "also connect to the agent and the load balancers"},
 	{"set", "HASH", "hash of the removals to allow, from the output of status"},
 	{"ahead", "", "accept a member that is not in the service yet"},
-	{"for", "DURATION", "end the order after this time; default 1h"},
+	{"for", "DURATION", "end the effect after this time; default 1h"},
 	{"log-level", "LEVEL", "debug, info, warn or error; default info"},
 	{"log-format", "text|json", "format of the log; default text"},
 	{"dry-run", "", "show the changes, and make none"},
@@ -82,7 +82,7 @@ func overview() string {
 
 	b.WriteString("\n" + targetHelp + "\n'" +
 		suggest.Command("gossip-lbsync help COMMAND") +
-		"' describes a command and its flags. 'man gossip-lbsync' has all.\n" +
+		"' describes a command and its flags. 'man gossip-lbsync' describes all commands.\n" +
 		"Without -config, the commands read " + packageConfig + ".\n")
 	return b.String() + "\n" + signalsHelp + "\n\n" + exitHelp + "\n"
 }

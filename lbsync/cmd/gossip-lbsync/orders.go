@@ -123,7 +123,7 @@ func drain(ctx context.Context, in invocation) (int, error) {
 	for _, s := range in.cfg.Services {
 		if s.Name == in.opt.args[0] && s.Spec.Ring {
 			fmt.Fprintf(in.stderr, "Warning: twemproxy uses %s until it has drained for %v (drain.timeout), "+
-				"and then moves its keys. If it returns later, the writes of that time are lost.\n", in.opt.args[1], s.Drain.Timeout)
+				"and then moves its keys. If it returns later, writes made in the meantime are lost.\n", in.opt.args[1], s.Drain.Timeout)
 		}
 	}
 	return code, nil

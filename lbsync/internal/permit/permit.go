@@ -267,7 +267,7 @@ func (p *Permits) decide(cfg config.Group, q question, replies [][]byte, askErr 
 		if cfg.OnSilence == "wait" || now.Before(req.silentSince.Add(cfg.Patience)) {
 			return wait(why)
 		}
-		p.log.Warn("reloading without a permit, because patience is over", "target", q.Name, "group", q.Group, "reason", why)
+		p.log.Warn("reloading without a permit, because the wait has exceeded the patience setting", "target", q.Name, "group", q.Group, "reason", why)
 	}
 
 	req.reloading = true

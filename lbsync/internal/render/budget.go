@@ -64,7 +64,7 @@ func (b *budget) exceededTime() string {
 
 	left := b.limit - (threadTime() - b.before)
 	if left < 0 {
-		return fmt.Sprintf("it uses the processor for more than %v", b.limit)
+		return fmt.Sprintf("it uses more than %v of CPU time", b.limit)
 	}
 	b.nextCheck = min(elapsed+left, maxTime)
 	return ""

@@ -13,7 +13,7 @@ import (
 func TestBudget(t *testing.T) {
 	defer debug.SetGCPercent(debug.SetGCPercent(25))
 	const large = "{{$x := printf `%0999999d` 1}}{{$y := printf `%0999999d` 1}}"
-	const slow, short = "uses the processor for more than 65ms", 50 * time.Millisecond
+	const slow, short = "uses more than 65ms of CPU time", 50 * time.Millisecond
 	for name, tt := range map[string]struct {
 		text string
 		time time.Duration

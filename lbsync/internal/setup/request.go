@@ -161,7 +161,7 @@ func (r *Request) checkNames() error {
 		usesSystemd := r.PIDFile == ""
 		temporary := strings.HasPrefix(path, "/tmp/") || strings.HasPrefix(path, "/var/tmp/")
 		if usesSystemd && temporary {
-			return fmt.Errorf("%s is in a folder that systemd cleans, and %s cannot start without it; "+
+			return fmt.Errorf("%s is in a directory that systemd cleans, and %s cannot start without it; "+
 				"move it to /etc/ssl/private", path, r.Kind)
 		}
 	}

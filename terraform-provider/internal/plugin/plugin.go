@@ -20,7 +20,7 @@ const usage = `Usage: terraform-provider-gossip [options] [install | version]
   Terraform and OpenTofu start this program as a plugin.
 
 Commands:
-  install  Copy this program to the folder in which Terraform and OpenTofu find your plugins
+  install  Copy this program to the plugin directory of Terraform and OpenTofu
   version  Print the version and the commit
 
 Options:

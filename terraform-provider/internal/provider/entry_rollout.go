@@ -97,7 +97,7 @@ func rolloutAttributes() map[string]schema.Attribute {
 		"timeout":  optionalDuration("Time for the handlers and checks of one member. Defaults to `2m`.", time.Millisecond),
 		"drain":    optionalDuration("Minimum time of each drain, for clients of DNS and HTTP. Defaults to `1s`.", 0),
 		"no_drain": optionalBool("Whether members stay in traffic, as for a graceful reload. Defaults to `false`."),
-		"on_failure": optionalString("What follows a failure: `rollback`, or `pause`, which leaves the new value on " +
+		"on_failure": optionalString("Action after a failure: `rollback`, or `pause`, which leaves the new value on " +
 			"the failed member for inspection. Both fail the apply. Defaults to `rollback`."),
 		"ignore_checks": schema.SetAttribute{
 			ElementType:         types.StringType,

@@ -170,7 +170,7 @@ func keyringRow(t *testing.T, skip int) outsideRow {
 func keyRow(t *testing.T) outsideRow {
 	row := keyringRow(t, 2)
 	row.common, row.updated = fmt.Sprintf(`"key_wo": %q, "key_wo_version": 1`, numberedKey(2)), otherTimeout
-	row.update, row.twice, row.destroy = outcome{"", "[1] of 5"}, outcome{"installed already", "[1] of 5"}, outcome{"error", "[2] of 5"}
+	row.update, row.twice, row.destroy = outcome{"", "[1] of 5"}, outcome{"already installed", "[1] of 5"}, outcome{"error", "[2] of 5"}
 	return row
 }
 

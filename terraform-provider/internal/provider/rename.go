@@ -26,7 +26,7 @@ func (a asset) report(diags *diag.Diagnostics) {
 	case invitationKind:
 		harm = "The new one would have another key, so new hosts could not join the cluster."
 	case clusterKind:
-		harm = "The new one would found the cluster again, perhaps on a host that is only cut off."
+		harm = "The new one would bootstrap the cluster again, perhaps on a host that is only isolated."
 	}
 	if harm != "" {
 		diags.AddError(fmt.Sprintf("This plan destroys the %s of %q and creates another", a.kind, a.name), harm+

@@ -57,9 +57,9 @@ func (m *clusterModel) asset() asset { return asset{clusterKind, m.name()} }
 
 func (r *clusterResource) Schema(_ context.Context, _ resource.SchemaRequest, resp *resource.SchemaResponse) {
 	resp.Schema = schema.Schema{
-		MarkdownDescription: "Founds a cluster of invited agents during creation, as `gossip cluster found` does. " +
+		MarkdownDescription: "Bootstraps a cluster of invited agents during creation, as `gossip cluster found` does. " +
 			"It waits for the agent, and returns when that is ready. Let resources that use the cluster depend on " +
-			"it. It never founds again: no argument replaces it, and changing and destroying do not " +
+			"it. It never bootstraps again: no argument replaces it, and changing and destroying do not " +
 			"contact the agent. Never use it with `replace_triggered_by`. Later plans warn if the cluster does not use " +
 			"the key of the invitation.",
 		Attributes: map[string]schema.Attribute{
@@ -87,7 +87,7 @@ func (r *clusterResource) Schema(_ context.Context, _ resource.SchemaRequest, re
 			},
 			"timeouts": timeoutsAttribute(map[string]string{"create": "Maximum time to wait for the agent. Defaults to 10m."}),
 
-			"founded": computedBool("Whether this resource has founded the cluster, rather than found it running."),
+			"founded": computedBool("Whether this resource bootstrapped the cluster. `false` if the cluster was already running."),
 		},
 	}
 }
@@ -179,12 +179,12 @@ func (r *clusterResource) Create(ctx context.Context, req resource.CreateRequest
 	switch {
 	case err != nil && founded:
 		// Only warn: after an error, the next apply would found again, perhaps on another host.
-		resp.Diagnostics.AddWarning("The cluster is founded, but the agent has a problem", explain(err))
+		resp.Diagnostics.AddWarning("The cluster is bootstrapped, but the agent has a problem", explain(err))
 	case err != nil && plan.imported():
 		addError(&resp.Diagnostics, "The agent has not joined the imported cluster", err)
 		return
 	case err != nil:
-		addError(&resp.Diagnostics, "The cluster could not be founded", err)
+		addError(&resp.Diagnostics, "The cluster could not be bootstrapped", err)
 		return
 	}
 

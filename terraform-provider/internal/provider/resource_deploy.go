@@ -67,7 +67,7 @@ func (r *deployResource) Schema(_ context.Context, _ resource.SchemaRequest, res
 			Required:            true,
 			MarkdownDescription: "A name, a tag or `TAG@sha256:DIGEST`, but not `latest`.",
 		},
-		"files_dir": optionalString("Path of a folder whose files are part of the release. Requires `key_file`. "+
+		"files_dir": optionalString("Path of a directory whose files are part of the release. Requires `key_file`. "+
 			"The plan and the apply must find the same files.", stringvalidator.LengthAtLeast(1)),
 		"key_file": optionalString("Path of the deploy key that `gossip service keygen` has written. Requires `files_dir`.",
 			stringvalidator.LengthAtLeast(1)),
@@ -106,7 +106,7 @@ func (r *deployResource) Schema(_ context.Context, _ resource.SchemaRequest, res
 	resp.Schema = schema.Schema{
 		MarkdownDescription: "Deploys a release to the hosts of a service, as `gossip deploy` does. The apply succeeds only " +
 			"if each host that is up, and not in maintenance, has the release and passes its checks. After a failure, the " +
-			"hosts return to the release before. If something else has deployed another release, or is deploying one, the " +
+			"hosts return to the previous release. If something else has deployed another release, or is deploying one, the " +
 			"next plan shows that, and its apply replaces it. If that happens after the plan, an update fails. Destroying " +
 			"the resource changes nothing in the cluster." + descChoice,
 		Attributes: attributes,

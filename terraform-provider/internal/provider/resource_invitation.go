@@ -56,7 +56,7 @@ func (r *invitationResource) Schema(_ context.Context, _ resource.SchemaRequest,
 
 	resp.Schema = schema.Schema{
 		MarkdownDescription: "Makes the invitation of a cluster before any host exists: its name, key, store ID " +
-			"and seeds. No agent is contacted. Agents that start with it wait until `gossip_cluster` founds the " +
+			"and seeds. No agent is contacted. Agents that start with it wait until `gossip_cluster` bootstraps the " +
 			"cluster. **The state contains the key.** No change of an argument replaces the resource.",
 		Attributes: map[string]schema.Attribute{
 			"cluster": schema.StringAttribute{
@@ -77,7 +77,7 @@ func (r *invitationResource) Schema(_ context.Context, _ resource.SchemaRequest,
 			"invitation": text,
 			"key_id":     computedString("Fingerprint of the key. It does not reveal the key."),
 			"store_id":   computedString("ID of the key-value store of the cluster."),
-			"imported":   computedBool("Whether the invitation was imported. `gossip_cluster` then never founds."),
+			"imported":   computedBool("Whether the invitation was imported. `gossip_cluster` then never bootstraps the cluster."),
 		},
 	}
 }

@@ -245,7 +245,7 @@ func (r *keyResource) Create(ctx context.Context, req resource.CreateRequest, re
 		return // nothing is saved: the key is gone, or it existed before and must stay
 	case outcome.adopted && !r.agent.KeyObject(id).HandedOver(ctx):
 		// This is no rename: no other resource of this run releases the key.
-		resp.Diagnostics.AddWarning(fmt.Sprintf("The key %s was installed already", id), "Destroying this resource removes it "+
+		resp.Diagnostics.AddWarning(fmt.Sprintf("The key %s was already installed", id), "Destroying this resource removes it "+
 			"from all nodes. If another configuration manages it, remove the resource from one of them with `terraform state rm`.")
 	}
 	resp.Diagnostics.Append(resp.State.Set(ctx, &plan)...)

@@ -21,7 +21,7 @@ const readyPoll = 200 * time.Millisecond
 // Repeating it at the same agent is harmless, so it waits for a host that is still booting, also
 // behind a tunnel that accepts connections before the agent does.
 func (a *Agent) Found(ctx context.Context, cluster, store string) (founded bool, err error) {
-	err = a.await(ctx, "found the cluster", cluster, func(ctx context.Context, c *client.Client) error {
+	err = a.await(ctx, "bootstrap the cluster", cluster, func(ctx context.Context, c *client.Client) error {
 		status, err := agentstatus.Read(ctx, c)
 		if err != nil {
 			return err

@@ -18,9 +18,9 @@ func Cluster() *cli.Command {
 	return &cli.Command{
 		Name:     "cluster",
 		Args:     "<command> [options]",
-		Synopsis: "Found a cluster, or end a conflict of two stores of entries",
+		Synopsis: "Bootstrap a cluster, or resolve a conflict between two stores",
 		Help: `Agents exchange entries only if their stores have the same ID. If a host has another store than its
-cluster, 'gossip doctor' shows both, and adopt or merge makes one of them.`,
+cluster, 'gossip doctor' shows both, and adopt or merge resolves the conflict.`,
 		Subs: []*cli.Command{clusterAdoptCommand(), clusterFoundCommand(), clusterMergeCommand()},
 	}
 }
@@ -36,7 +36,7 @@ func clusterAdoptCommand() *cli.Command {
 	return &cli.Command{
 		Name:     "cluster adopt",
 		Args:     cli.OnlyOptions,
-		Synopsis: "Put the entries of this agent into a file, and take those of the cluster",
+		Synopsis: "Export this agent's entries, and replace them with the cluster's",
 		Help: `Export the entries of this agent to a file in its data directory, and replace them by the other store.
 Entry handlers on this host run for the differences. Nothing changes on other hosts. 'gossip kv
 import' reads the file.`,
@@ -61,19 +61,19 @@ func clusterFoundCommand() *cli.Command {
 	return &cli.Command{
 		Name:     "cluster found",
 		Args:     cli.OnlyOptions,
-		Synopsis: "Found the cluster on an invited agent that waits for it",
+		Synopsis: "Bootstrap the cluster on an invited agent that waits for it",
 		Help: `An agent with an invitation is not ready until it has reached a member with the entries of the cluster.
 If there is none, because the cluster is new or all its hosts are lost, run this command on one
 host. All agents that reach it become ready. If the cluster exists, nothing changes.
-On its last host, -force also ends the wait for seeds and members that are gone.
+On the cluster's last host, -force also stops waiting for seeds and members that are gone.
 
-Do not put it into a boot script: a host that is only cut off would give empty answers. If you have
+Do not put it into a boot script: a host that is only isolated would give empty answers. If you have
 a backup, use 'gossip restore' instead.`,
 		Setup: func(c *cli.Env, fs *flag.FlagSet) cli.Action {
 			r := c.RequestFlags(fs)
-			force := fs.Bool("force", false, "found even if no seed accepts this agent, or known members do not answer")
+			force := fs.Bool("force", false, "bootstrap even if no seed accepts this agent, or known members do not answer")
 			return func(ctx context.Context, _ []string) error {
-				return r.Run(ctx, "Error founding the cluster", func(cl *client.Client) (any, string, error) {
+				return r.Run(ctx, "Error bootstrapping the cluster", func(cl *client.Client) (any, string, error) {
 					resp, err := cl.ClusterFound(ctx, api.ClusterFoundRequest{Force: *force})
 					if resp.Founded {
 						return resp, "Founded the cluster. This agent is ready.\n", err

@@ -18,8 +18,8 @@ func Init() *cli.Command {
 	return &cli.Command{
 		Name:     "init",
 		Args:     "[options] NAME",
-		Synopsis: "Found an encrypted cluster on this host",
-		Help: `Found a cluster with this name and a new key, and print the command with which other hosts join it.
+		Synopsis: "Create an encrypted cluster on this host",
+		Help: `Create a cluster with this name and a new key, and print the join command for the other hosts.
 That command contains the key, so keep it secret. Run init on one host only.
 
 ` + hostsetup.Help,
@@ -40,7 +40,7 @@ That command contains the key, so keep it secret. Run init on one host only.
 
 				result, err := setup.Init(ctx, args[0], *opts)
 				if err != nil {
-					return cli.Failed("Error founding the cluster", err)
+					return cli.Failed("Error creating the cluster", err)
 				}
 				return hostsetup.PrintFounded(c, *form, result, *opts)
 			}

@@ -27,7 +27,7 @@ func Deploy() *cli.Command {
 		Args:     "[options] service [release]",
 		Synopsis: "Install a release on the hosts of a service, in waves",
 		Help: `Install a release on the hosts of a service, in waves. Each host is drained, installs the release, and
-gets traffic again when its checks pass. After a failure, all return to the release before. Prepare
+gets traffic again when its checks pass. After a failure, all return to the previous release. Prepare
 each host once with 'gossip service init'.
 
 The exit code is 0 only if each host that is up, and not in maintenance, runs the release and passes its
@@ -41,8 +41,8 @@ of another release replaces it. Without a release, show what runs where, and the
   gossip deploy web -restart
   gossip deploy web
 
--force can lose requests and data. For example, it stops the migration of another deploy, and a database
-that the release lacks. docs/reference/deploy/force.md lists all guards.
+-force can lose requests and data. For example, it stops another deploy's migration, or a database
+that is not in the release. docs/reference/deploy/force.md lists all guards.
 
 A token for the deploys of one service:
 
@@ -58,8 +58,8 @@ A token for the deploys of one service:
 			}
 			fs.Lookup("timeout").Usage = "`TIME`: maximum time for the handlers and checks of one member, " +
 				"and to wait for a start (default 2m)"
-			fs.Lookup("max-errors").Usage = "`N%`: fail above this share of failed requests, " +
-				"and require HAProxy to count them (default 5% where it does); 100% does neither"
+			fs.Lookup("max-errors").Usage = "`N%`: maximum share of failed requests; " +
+				"requires HAProxy, except for 100%, which accepts all (default 5% if HAProxy counts them)"
 
 			req := client.DeployRequest{SudoUser: c.Getenv("SUDO_USER")}
 			fs.BoolVar(&options.Force, "force", false, "override the guards that protect traffic and data, and name those that applied")
@@ -70,7 +70,7 @@ A token for the deploys of one service:
 			fs.BoolVar(&options.Restart, "restart", false,
 				"install the present release again, to apply changed files on the hosts")
 			fs.StringVar(&req.FilesDir, "files", "",
-				"`DIR`: encrypt and sign the files in this folder, and make them part of the release")
+				"`DIR`: encrypt and sign the files in this directory, and make them part of the release")
 			keyFile := fs.String("key-file", "", "`FILE`: deploy key of 'gossip service keygen', or - for standard input")
 			showLog := fs.Bool("show-log", false,
 				"print the decrypted log of a failure, which can have secrets (default: only on a terminal, unless CI is set)")

@@ -29,11 +29,11 @@ drained, runs its entry handlers, and gets traffic again when its checks pass. A
 members return to the stable value.`,
 		Subs: []*cli.Command{
 			rolloutControlCommand(api.RolloutAbort, "Return all members to the stable value",
-				`Return all members to the stable value, and wait until they have. If the driver of the rollout is
+				`Return all members to the stable value, and wait until they have. If the coordinator of the rollout is
 lost, this agent takes over.`),
 			rolloutListCommand(),
-			rolloutControlCommand(api.RolloutPause, "Admit no further member",
-				`Admit no further member until 'gossip rollout resume'. Members that have begun finish their update,
+			rolloutControlCommand(api.RolloutPause, "Start no more member updates",
+				`Start no more member updates until 'gossip rollout resume'. Members that have begun finish their update,
 and a failure still ends the rollout.`),
 			rolloutControlCommand(rolloutPromote, "Approve a rollout that waits after -pause-after",
 				`Approve a rollout that waits after the wave of -pause-after, and show its progress. The other waves
@@ -42,9 +42,9 @@ for another cause, such as a failure.`),
 			rolloutControlCommand(api.RolloutResume, "Continue a paused rollout",
 				`Continue a paused rollout, and show its progress. This approves a wave, or accepts the cause of the
 pause for the rest of the rollout. Failed members are tried again, and members that are down are left
-out. If the driver of the rollout is lost, this agent takes over.`),
-			rolloutControlCommand(api.RolloutSkipWatch, "End the present watch now",
-				`End the present watch now, and show the progress. The checks still run once more. After the last
+out. If the coordinator of the rollout is lost, this agent takes over.`),
+			rolloutControlCommand(api.RolloutSkipWatch, "End the current watch period now",
+				`End the current watch period now, and show the progress. The checks still run once more. After the last
 wave, the value is then promoted. If no watch runs, nothing changes, and the exit code is 1.`),
 			rolloutStartCommand(),
 			rolloutStatusCommand(),
@@ -89,9 +89,9 @@ func rolloutFlags(fs *flag.FlagSet) *api.RolloutOptions {
 	fs.StringVar(&o.Waves, "waves", "",
 		"`LIST`: cumulative numbers or percentages of members (default "+api.DefaultRolloutWaves+")")
 	fs.StringVar(&o.MaxUnavailable, "max-unavailable", "",
-		"`N|N%`: members that change at once, at least 1 (default "+api.DefaultRolloutMaxUnavailable+")")
+		"`N|N%`: maximum number of members that update at the same time, at least 1 (default "+api.DefaultRolloutMaxUnavailable+")")
 	fs.StringVar(&o.By, "by", "", "`TAG`: finish one value of this member tag at a time")
-	fs.StringVar(&o.OnFailure, "on-failure", "", "`rollback|pause`: what follows a failure (default rollback)")
+	fs.StringVar(&o.OnFailure, "on-failure", "", "`rollback|pause`: action after a failure (default rollback)")
 	fs.BoolVar(&o.NoDrain, "no-drain", false, "keep members in traffic, for changes without a restart")
 	fs.Var((*cli.StringList)(&o.IgnoreChecks), "ignore-check", cli.IgnoreCheckUsage)
 	const pauseUsage = "`N`: wait for 'gossip rollout resume' after wave N; the exit code is then 2"
@@ -129,7 +129,7 @@ func rolloutStartCommand() *cli.Command {
 		Synopsis: "Start a rollout and show its progress",
 		Help: `Roll a value out to the members that -service, -tag and -node select. The key keeps its stable value
 until all of them have passed; then all other members get the new one, too. The exit code is 0 only
-after that promotion. The agent drives the rollout, so it continues if this command is interrupted.
+after that promotion. The agent coordinates the rollout, which continues if you interrupt this command.
 
   gossip rollout start release/web v42 -service web -waves 1,25%,100% -watch 30s
   gossip rollout start app/nginx.conf @nginx.conf -service proxy -no-drain`,

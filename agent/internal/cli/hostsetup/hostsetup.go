@@ -34,7 +34,7 @@ func Flags(c *cli.Env, fs *flag.FlagSet) *setup.Options {
 	fs.StringVar(&o.ConfigDir, "config-dir", "",
 		"`DIR`: directory for the settings and the invitation (default /etc/gossip/agent.d)")
 	fs.StringVar(&o.DataDir, "data-dir", "",
-		"`DIR`: data directory of the agent (default: that of the settings, or of the agent)")
+		"`DIR`: data directory of the agent (default: data_dir in the settings, else the agent's default)")
 	fs.StringVar(&o.Node, "node", "", "`NAME`: name of this member (default: the host name)")
 	fs.StringVar(&o.Bind, "bind", "", "`ADDRESS`: address on which the agent listens for other members (default: all)")
 	fs.StringVar(&o.Advertise, "advertise", "", "`ADDRESS`: address at which other members reach this host, if it has several")

@@ -15,10 +15,10 @@ func serviceForgetBalancerCommand() *cli.Command {
 	return &cli.Command{
 		Name:     "service forget-balancer",
 		Args:     "[options] node",
-		Synopsis: "Forget the load balancers of a member that are gone for good",
-		Help: `Make updates and rollouts on all members no longer wait for the load balancers of a member. Use it if
-these load balancers get no more requests. A gossip-lbsync that runs, or starts later, is known again
-as soon as it is connected to its agent.`,
+		Synopsis: "Stop waiting for a member's load balancers that are gone for good",
+		Help: `Stop waiting for a member's load balancers in all updates and rollouts. Use this if these load
+balancers get no more requests. Updates wait for a gossip-lbsync again as soon as it is connected
+to its agent.`,
 		Setup: func(c *cli.Env, fs *flag.FlagSet) cli.Action {
 			r := c.RequestFlags(fs)
 			return func(ctx context.Context, args []string) error {

@@ -16,8 +16,8 @@ func serviceCheckCommand() *cli.Command {
 	return &cli.Command{
 		Name:     "service check",
 		Args:     "[options] check passing|warning|critical",
-		Synopsis: "Tell the agent the result of a ttl check",
-		Help: `Tell the agent the result of a ttl check. If the next result does not arrive within the TTL, the
+		Synopsis: "Report the result of a ttl check to the agent",
+		Help: `Report the result of a ttl check to the agent. If the next result does not arrive within the TTL, the
 check becomes critical. 'gossip service show -format json ID' lists the IDs of checks, such as service:web.`,
 		Words: []string{"passing", "warning", "critical"},
 		Setup: func(c *cli.Env, fs *flag.FlagSet) cli.Action {

@@ -58,7 +58,7 @@ func serviceSwitch(name, synopsis, help, on, off string) *cli.Command {
 				fs.StringVar(&reason, "reason", "", "`TEXT`: reason, shown on all members")
 				fs.BoolVar(&force, "force", false, "with off: also if the host has not installed the release of the service")
 			} else {
-				fs.BoolVar(&wait, "wait", false, "wait until the load balancers have followed")
+				fs.BoolVar(&wait, "wait", false, "wait until the load balancers have applied the change")
 				drainFlags(fs, &waitOptions, "with -wait: ")
 			}
 
@@ -116,7 +116,7 @@ func warnOfMovingKeys(ctx context.Context, c *cli.Env, cl *client.Client, id, or
 			continue
 		}
 		c.Warnf("if the %s lasts over %v, twemproxy moves the keys of %s to other servers. "+
-			"They move back at its end, and the writes of that time are lost. "+
+			"They move back when it ends, and writes made in the meantime are lost. "+
 			"Without drain.timeout in its service block, gossip-lbsync keeps the keys of Redis in place",
 			order, time.Duration(*s.KeysMoveAfter), output.Clean(s.ID))
 	}

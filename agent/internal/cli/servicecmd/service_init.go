@@ -72,7 +72,7 @@ that, and hosts take turns.`,
 			fs.Var((*cli.StringList)(&o.Smoke), "smoke",
 				"`PATH`: in a deploy, request this page before the host gets traffic again; may be repeated, up to 8 times")
 			fs.BoolVar(&o.Worker, "worker", false,
-				"set up a service without a port; its check is that its containers or its unit run")
+				"set up a service without a port; it is healthy while its containers or its unit run")
 			var files cli.StringList
 			fs.Var(&files, "compose", "`FILE`: Compose file in which an image has the tag ${RELEASE}; may be repeated")
 			fs.StringVar(&o.Program, "run", "", "`PROGRAM`: run this as root to install a release, which is its argument")
@@ -95,7 +95,7 @@ that, and hosts take turns.`,
 			fs.BoolVar(&o.DryRun, "dry-run", false, "print the files and change nothing")
 			fs.BoolVar(&o.NoStart, "no-start", false, "only write the files")
 			fs.BoolVar(&o.NoWait, "no-wait", false,
-				"let the agent install the release of a new instance, and repeat that until it succeeds")
+				"let the agent install the release of a new instance, and retry until it succeeds")
 			fs.StringVar(&o.ConfigDir, "config-dir", "", "`DIR`: directory for the settings (default /etc/gossip/agent.d)")
 			fs.StringVar(&o.UnitDir, "unit-dir", "", "`DIR`: directory for the systemd units (default /etc/systemd/system)")
 
@@ -187,7 +187,7 @@ func checkServiceInitOptions(o serviceinit.Options, port uint, keyFile string, m
 	case len(o.Units) > 0 && o.Program == "" && o.Dir == "":
 		return cli.Usagef("-unit needs -run or -dir")
 	case o.Dir != "" && (o.Compose != "" || !hasUnitOrProgram):
-		return cli.Usagef("-dir needs -unit or -run; with -compose, the files go into the folder of the Compose file")
+		return cli.Usagef("-dir needs -unit or -run; with -compose, the files go into the directory of the Compose file")
 	case o.FileMode != 0 && o.Dir == "":
 		return cli.Usagef("-file-mode needs -dir")
 	case o.RemoveKey != "" && o.NoStart:

@@ -22,8 +22,8 @@ func serviceKeygenCommand() *cli.Command {
 		Help: `Write NAME.deploy-key and NAME.host-key into the current directory. The command needs no agent,
 and overwrites no file.
 
-The deploy key signs and encrypts the files of 'gossip deploy -files', so it means root on the hosts
-of the service. The host key can only verify and read them. Give it to 'gossip service init'.`,
+The deploy key signs and encrypts the files of 'gossip deploy -files', so it gives root access to the
+hosts of the service. The host key can only verify and read them. Give it to 'gossip service init'.`,
 		Setup: func(c *cli.Env, fs *flag.FlagSet) cli.Action {
 			form := cli.FormatFlag(fs)
 			return func(_ context.Context, args []string) error {

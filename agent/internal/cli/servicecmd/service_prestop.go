@@ -19,8 +19,8 @@ func servicePreStopCommand() *cli.Command {
 		Name:     "service pre-stop",
 		Args:     "[options]",
 		Synopsis: "Drain this host before it shuts down",
-		Help: `Drain each instance of this agent for which another one serves, and wait up to 25 seconds for the
-load balancers. Rollouts continue without this host. With the package, systemd runs this command at
+		Help: `Drain each instance of this agent if another instance can take its requests, and wait up to 25
+seconds for the load balancers. Rollouts continue without this host. With the package, systemd runs this command at
 each reboot and poweroff.
 
 The drain lasts until the agent ends. If the host does not shut down after all, restart the agent.`,

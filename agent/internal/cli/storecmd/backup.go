@@ -35,9 +35,9 @@ func Backup() *cli.Command {
 protections, external services, failover rules, tokens, gossip keys, and the cluster's name and store
 ID. Only its owner can read the file. With -, write to standard output, unless that is a terminal.
 
-If the agent may lack data, the exit code is 1, and the last file stays. So it does if that file has
-keys or tokens that the store has never had, or is of another cluster. A token needs the level
-operate.
+If the agent may lack data, the exit code is 1, and an existing file is not overwritten. The same
+applies if that file has keys or tokens that the store has never had, or is from another cluster.
+A token needs the level operate.
 
 Not saved: configuration files, certificates, DNS keys, the services and tags of hosts, rollouts,
 earlier values, and a freeze.`,
@@ -69,7 +69,7 @@ earlier values, and a freeze.`,
 
 					if len(f.Entries)+len(f.Tokens) == 0 {
 						c.WarnAbout([]string{"the cluster has no entries and no tokens; " +
-							"if it was lost and founded again, keep your earlier backups"})
+							"if it was lost and created again, keep your earlier backups"})
 					}
 					if args[0] == "-" {
 						return nil

@@ -86,7 +86,7 @@ func warnIncomplete(c *cli.Env, plan importer.Plan) {
 	if plan.Incomplete == "" {
 		return
 	}
-	c.Warnf("the room was checked only against the entries of this agent: %s", output.Clean(plan.Incomplete))
+	c.Warnf("free space was checked only against the entries of this agent: %s", output.Clean(plan.Incomplete))
 	if plan.Equal > 0 {
 		c.Warnf("skipped entries may have newer values on other members; import again when this agent has all entries")
 	}

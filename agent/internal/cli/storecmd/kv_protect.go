@@ -49,7 +49,7 @@ func kvUnprotectCommand() *cli.Command {
 		Name:     "kv unprotect",
 		Args:     "[options] key",
 		Synopsis: "Allow all writes of a key again",
-		Help:     "Remove the mark of 'gossip kv protect'. The value stays.",
+		Help:     "Remove the protection that 'gossip kv protect' has set. The value stays.",
 		Setup: func(c *cli.Env, fs *flag.FlagSet) cli.Action {
 			r := c.RequestFlags(fs)
 			return func(ctx context.Context, args []string) error { return kvProtect(ctx, r, args, removeProtection) }

@@ -25,7 +25,7 @@ member has the value, too, or if there is no other live member.
 
 With -wait, wait until all live members have the value and their entry handlers have succeeded,
 and show the result of each member. If a member does not have the value, or if a handler has failed
-or is still running at the time limit, the exit code is 1. So it is if another write replaces the
+or is still running at the time limit, the exit code is 1. It is also 1 if another write replaces the
 value, or if this agent is isolated. Members that run Serf are ignored.`,
 		Setup: func(c *cli.Env, fs *flag.FlagSet) cli.Action {
 			r := c.RequestFlags(fs)

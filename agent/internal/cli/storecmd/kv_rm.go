@@ -23,7 +23,7 @@ If the prefix ends in the middle of a name, as app does for app2/a, nothing is d
 		Setup: func(c *cli.Env, fs *flag.FlagSet) cli.Action {
 			r := c.RequestFlags(fs)
 			o := kvWriteFlags(fs)
-			recursive := fs.Bool("recursive", false, "delete all keys that begin with KEY; for a folder, end KEY with /")
+			recursive := fs.Bool("recursive", false, "delete all keys that begin with KEY; for a directory, end KEY with /")
 			return func(ctx context.Context, args []string) error {
 				if len(args) != 1 || args[0] == "" { // an unset variable of a script would delete everything
 					return cli.Usagef("name one key")
@@ -61,7 +61,7 @@ func checkPrefix(ctx context.Context, cl *client.Client, prefix string) error {
 	folder := prefix + "/"
 	for _, e := range matches {
 		if e.Key != prefix && !strings.HasPrefix(e.Key, folder) {
-			return fmt.Errorf("%q also matches %q; to delete only the folder, write %q; "+
+			return fmt.Errorf("%q also matches %q; to delete only the directory, write %q; "+
 				"for other keys, end the prefix with their separator, such as -", prefix, e.Key, folder)
 		}
 	}

@@ -53,10 +53,10 @@ tokens that are not in the backup stay, and a running cluster keeps its gossip k
 The exit code is 0 when the changes are saved and all live members have them. If the command is
 interrupted, run it again. A token needs the level operate.
 
-On a host that has never had an agent, set it up as 'gossip init' does, found the cluster with the
-name, keys and store ID of the backup, and print the command with which other hosts join. If the new
+On a host that has never had an agent, set it up as 'gossip init' does, bootstrap the cluster with the
+name, keys and store ID of the backup, and print the join command for the other hosts. If the new
 hosts have an invitation already and wait, run the command with -found on one of them. A rebuild keeps
-the versions of the backup and its deletions, so that an old host brings no deleted key back.
+the versions of the backup and its deletions, so that an old host cannot bring deleted keys back.
 
 To test a backup, run 'gossip init test' on a spare host, and then this command with -other-cluster.`,
 		Setup: func(c *cli.Env, fs *flag.FlagSet) cli.Action {
@@ -94,7 +94,7 @@ To test a backup, run 'gossip init test' on a spare host, and then this command 
 // flags defines the options that apply to each restore.
 func (r *restoreRun) flags(fs *flag.FlagSet) {
 	fs.BoolVar(&r.Force, "force", false, "write even if the store is frozen, or a key is protected "+
-		"or has a running rollout; found even if other hosts may still run")
+		"or has a running rollout; bootstrap even if other hosts may still run")
 	fs.BoolVar(&r.Check, "check", false, "show all that would change, and change nothing")
 	fs.BoolVar(&r.SkipProtected, "skip-protected", false,
 		"leave keys unchanged that are protected or have a running rollout, also with -force")
@@ -104,8 +104,8 @@ func (r *restoreRun) flags(fs *flag.FlagSet) {
 	fs.BoolVar(&r.OtherCluster, "other-cluster", false,
 		"accept a backup of another cluster, without its tokens unless you select them")
 	fs.BoolVar(&r.FileTokens, "file-tokens", false,
-		"make tokens of the cluster from those that the agent's tokens_file no longer has")
-	fs.BoolVar(&r.Found, "found", false, "if the agent is invited and waits for its cluster, found that with the backup")
+		"restore tokens that the agent's tokens_file no longer has as cluster tokens")
+	fs.BoolVar(&r.Found, "found", false, "if the agent is invited and waits for its cluster, bootstrap the cluster from the backup")
 	fs.DurationVar(&r.wait, "wait", time.Minute, "`TIME`: maximum time to wait for the other members (default 1m)")
 
 	limit := func(name string, list *[]string, usage string) {
@@ -201,7 +201,7 @@ func (r *restoreRun) agree(ctx context.Context) error {
 func (r *restoreRun) beginFounding(ctx context.Context, cl *client.Client) error {
 	resp, err := cl.ClusterFound(ctx, api.ClusterFoundRequest{Restoring: true, Force: r.Force})
 	if err == nil && !resp.Founded {
-		err = errors.New("the agent has found its cluster in the meantime; run the command again")
+		err = errors.New("the agent has reached its cluster in the meantime; run the command again")
 	}
 	return err
 }
@@ -250,7 +250,7 @@ func (r *restoreRun) write(ctx context.Context, cl *client.Client, plan restore.
 	// The cluster is founded only after the writes, so that no client sees half of the entries.
 	if plan.Agent.Waiting {
 		if _, err := cl.ClusterFound(ctx, api.ClusterFoundRequest{Force: r.Force}); err != nil {
-			return cli.Failed("Error founding the cluster", err)
+			return cli.Failed("Error bootstrapping the cluster", err)
 		}
 		r.Notef("a backup has no services or tags of hosts, so set them up again on each new host")
 		r.Notef("join these hosts last: load balancers, and agents that other sites connect to")

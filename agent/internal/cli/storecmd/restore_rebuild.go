@@ -114,7 +114,7 @@ func (r *restoreRun) rebuild(ctx context.Context) error {
 	}
 	opts.NoStart = opts.NoStart || r.Check
 	result, err := setup.Rebuild(ctx, lost, opts, func() error {
-		const text = "This host has no agent. It will found %s again, with all that is in the backup.\n%s"
+		const text = "This host has no agent. It will rebuild %s from the backup.\n%s"
 		if err := r.Printf(text, backup.Name(f.Cluster), foundingRisk); err != nil {
 			return err
 		}
@@ -129,7 +129,7 @@ func (r *restoreRun) rebuild(ctx context.Context) error {
 	case err != nil:
 		return cli.Failed(nothingRestored, err)
 	case opts.NoStart:
-		return r.Printf("%sThen restore the entries, and found the cluster:\n\n    %s\n\n",
+		return r.Printf("%sThen restore the entries, and bootstrap the cluster:\n\n    %s\n\n",
 			hostsetup.StartHint(result, backup.Name(f.Cluster)),
 			r.User().Command("gossip restore -found -config-dir",
 				phrase.Argument(result.ConfigDir, "DIR"), phrase.Argument(r.input, "FILE")))

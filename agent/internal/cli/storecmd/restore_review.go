@@ -57,7 +57,7 @@ func (r *restoreRun) review(p restore.Plan) error {
 			"Make a new backup afterwards.\n")
 	}
 	if p.Agent.Waiting && !r.rebuilt { // a rebuild has printed this already
-		text.WriteString("This agent will found the cluster.\n" + foundingRisk)
+		text.WriteString("This agent will bootstrap the cluster.\n" + foundingRisk)
 	}
 	if err := r.Printf("%s", text.String()); err != nil {
 		return err

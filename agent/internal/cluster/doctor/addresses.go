@@ -24,7 +24,7 @@ func (l *Local) serviceAddresses() (found []api.Finding) {
 			Level:  api.LevelWarn,
 			Code:   codes.LoopbackInstances,
 			Text:   "clients on other hosts cannot use instances with a loopback address: " + phrase.Some(l.Addresses.Loopback),
-			Remedy: "register them with an address that other hosts can reach; without one, they have that of their member",
+			Remedy: "register them with an address that other hosts can reach; without an address, they use their member's",
 		})
 	}
 

@@ -112,7 +112,7 @@ func (h Host) unusedFolders() api.Finding {
 		Code:  codes.DataUnused,
 		Text: "no agent uses the data in " + phrase.Some(h.UnusedFolders) +
 			"; if this agent had that node name, it lacks the entries, services, maintenance and tags from that time",
-		Remedy: fmt.Sprintf("to use such a folder, stop the agent and move it to the place of %s; "+
-			"delete the folder if no agent needs it", h.Folder),
+		Remedy: fmt.Sprintf("to use that data, stop the agent and rename the directory to %s; "+
+			"delete the directory if no agent needs it", h.Folder),
 	}
 }

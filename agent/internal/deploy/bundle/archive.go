@@ -41,7 +41,7 @@ func checkName(name string) error {
 		strings.Contains(name, `\`) || strings.ContainsFunc(name, unicode.IsControl):
 		return fmt.Errorf(`invalid name %q: use a relative path in UTF-8, without "..", backslashes or control characters`, name)
 	case slices.Contains(strings.Split(strings.ToLower(name), "/"), ".git"):
-		return fmt.Errorf("%s is part of a repository; use a folder that has only the files for the hosts", name)
+		return fmt.Errorf("%s is part of a repository; use a directory that has only the files for the hosts", name)
 	}
 	return nil
 }
@@ -77,7 +77,7 @@ func checkFiles(files []File) error {
 		case i > 0 && f.Name < files[i-1].Name:
 			return errMalformed
 		case hasKey(f.Data):
-			return fmt.Errorf("%s has a key of gossip, which would reach all hosts; move it out of the folder", f.Name)
+			return fmt.Errorf("%s contains a gossip key, which would reach all hosts; move it out of the directory", f.Name)
 		}
 	}
 	return nil

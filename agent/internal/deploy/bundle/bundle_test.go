@@ -111,14 +111,14 @@ func TestSenderAndHostRefuse(t *testing.T) {
 		many = append(many, File{Name: fmt.Sprintf("%03d", i)})
 	}
 	for want, list := range map[string][][]File{
-		"no file":         {nil},
-		"invalid name":    {{{Name: "../a"}}, {{Name: "/a"}}, {{Name: "a/../b"}}, {{Name: "."}}, {{}}, {{Name: `a\b`}}, {{Name: "a\nb"}}, {{Name: "\xff"}}},
-		"repository":      {{{Name: "a/.git/config"}}},
-		"200 bytes":       {{{Name: strings.Repeat("a", 201)}}},
-		"used twice":      {{{Name: "a"}, {Name: "a"}}, {{Name: "a"}, {Name: "a.b"}, {Name: "a/b/c"}}},
-		"200 files":       {many},
-		"1 MiB":           {{{Name: "a", Data: make([]byte, MaxUnpacked+1)}}, {{Name: "a", Data: make([]byte, 4*MaxUnpacked)}}},
-		"a key of gossip": {{{Name: "a", Data: []byte("KEY=" + key.Text())}}, {{Name: "a", Data: []byte(utf16(key.Host().Text()))}}},
+		"no file":      {nil},
+		"invalid name": {{{Name: "../a"}}, {{Name: "/a"}}, {{Name: "a/../b"}}, {{Name: "."}}, {{}}, {{Name: `a\b`}}, {{Name: "a\nb"}}, {{Name: "\xff"}}},
+		"repository":   {{{Name: "a/.git/config"}}},
+		"200 bytes":    {{{Name: strings.Repeat("a", 201)}}},
+		"used twice":   {{{Name: "a"}, {Name: "a"}}, {{Name: "a"}, {Name: "a.b"}, {Name: "a/b/c"}}},
+		"200 files":    {many},
+		"1 MiB":        {{{Name: "a", Data: make([]byte, MaxUnpacked+1)}}, {{Name: "a", Data: make([]byte, 4*MaxUnpacked)}}},
+		"a gossip key": {{{Name: "a", Data: []byte("KEY=" + key.Text())}}, {{Name: "a", Data: []byte(utf16(key.Host().Text()))}}},
 	} {
 		for _, files := range list {
 			_, _, err := key.Seal("v1", files)

@@ -16,7 +16,7 @@ const maxEntries = 5 * MaxFiles
 // git, empty folders are left out.
 func ReadFolder(dir string) ([]File, error) {
 	if info, err := os.Stat(dir); err == nil && !info.IsDir() { // opening a pipe would block
-		return nil, fmt.Errorf("%s is no folder", dir)
+		return nil, fmt.Errorf("%s is not a directory", dir)
 	}
 	root, err := os.OpenRoot(dir)
 	if err != nil {
@@ -27,7 +27,7 @@ func ReadFolder(dir string) ([]File, error) {
 	r := reader{root: root}
 	err = r.readDir(".")
 	if err == nil && len(r.files) == 0 {
-		err = errors.New("the folder has no file")
+		err = errors.New("the directory has no files")
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", dir, err)

@@ -128,7 +128,7 @@ func (r *replacement) restoreBuild(ctx context.Context, i releaseImage) releaseI
 	}
 
 	if !restored {
-		r.warn("the earlier image of %s is no longer on the host, so its tag applies, which may be another build", i.service)
+		r.warn("the earlier image of %s is no longer on the host, so the host uses the tag, which may point to another build", i.service)
 		return i
 	}
 	if !i.missing {

@@ -123,7 +123,7 @@ func (p project) hostWarnings(ctx context.Context) (list []string) {
 	now, _ := p.list(ctx) // Docker need not run yet
 	for _, c := range where(now, compose.Container.Runs) {
 		if len(p.active.Named(c.Service())) == 0 && p.inFolder(c) {
-			list = append(list, fmt.Sprintf("%s runs, but is no active service of %s, so no deploy replaces it; "+
+			list = append(list, fmt.Sprintf("%s runs, but is not an active service of %s, so no deploy replaces it; "+
 				"if it is obsolete, run 'sudo docker stop %s'",
 				c.Service(), p.Compose, strings.TrimPrefix(c.Name, "/")))
 		}

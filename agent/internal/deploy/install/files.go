@@ -66,11 +66,11 @@ func (in Installer) CheckFolder() error {
 	info, err := os.Stat(dir)
 	switch {
 	case in.Compose != "" && slices.Contains(shared, dir):
-		return fmt.Errorf("a release with files would close %s to other users; give the Compose file a folder of its own", dir)
+		return fmt.Errorf("a release with files would make %s inaccessible to other users; give the Compose file its own directory", dir)
 	case in.Compose == "" && err != nil:
 		return err
 	case err == nil && !info.IsDir():
-		return fmt.Errorf("%s is not a folder", dir)
+		return fmt.Errorf("%s is not a directory", dir)
 	}
 	return in.System.Trust(dir)
 }

@@ -181,9 +181,9 @@ func (r *replacement) pull(ctx context.Context) error {
 			// No pull has failed.
 		case r.order.change != nil:
 			// The release has files, whose content is secret. That includes the name of the image.
-			r.warn("the pull for %s has failed, so the image on the host applies", i.service)
+			r.warn("the pull for %s has failed, so the host uses its local image", i.service)
 		default:
-			r.warn("the pull of %s has failed, so the image on the host applies", i.name)
+			r.warn("the pull of %s has failed, so the host uses its local image", i.name)
 		}
 
 		if (i.fromRegistry || pulled) && !slices.Contains(own.Pulled, i.name) {

@@ -135,7 +135,7 @@ func (in Installer) admit(order protocol.Order, value []byte, s state) (job, err
 		err = fmt.Errorf("this host has no key for releases with files; "+
 			"run '%s'", suggest.Command("gossip service init", in.Service, "-key-file HOST-KEY"))
 	case hasFiles && in.Compose == "" && in.Dir == "":
-		err = errors.New("this host has no folder for files; run '" +
+		err = errors.New("this host has no directory for files; run '" +
 			suggest.Command("gossip service init") + "' with -dir")
 
 	case hasFiles:

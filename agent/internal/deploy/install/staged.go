@@ -61,7 +61,7 @@ func (in Installer) CheckAwaiting(ctx context.Context) (warnings []string, err e
 	now, _ := p.list(ctx) // Docker need not run yet
 	if others := where(now, func(c compose.Container) bool { return !p.inFolder(c) }); len(others) > 0 {
 		return nil, fmt.Errorf("a project with the name %s already runs from %s; "+
-			"use the Compose file there, or a folder with another name",
+			"use the Compose file there, or a directory with another name",
 			p.Project, others[0].Config.Labels[compose.FolderLabel])
 	}
 	return p.hostWarnings(ctx), p.compose.CheckVersions(ctx)

@@ -81,7 +81,7 @@ func (a account) checkCannotChange(path string, mayAdd bool, links int) error {
 	canWrite := (worldWritable || groupWritable) && !safelySticky
 	if a.owns(info) || canWrite {
 		return fmt.Errorf("the user %s can change %s, and could so become root; "+
-			"use 'chown root' and 'chmod go-w' on it, or another folder", a.name, path)
+			"use 'chown root' and 'chmod go-w' on it, or another directory", a.name, path)
 	}
 	return nil
 }

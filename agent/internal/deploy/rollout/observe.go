@@ -103,7 +103,7 @@ func (w *member) compareParts(r decide.Report, now *api.Observation) (failure, t
 	hasEarlierRelease := !w.plan.Kind().Reinstalls() && w.plan.Created != 0
 	if r.Phase == api.PhaseUpdated && hasEarlierRelease {
 		w.notices.warn("if " + failure.Part +
-			" also crashes after the rollback, as without its queue, repeat the command with -force")
+			" also crashes after the rollback, for example because its queue is down, repeat the command with -force")
 	}
 	return failure, nil
 }

@@ -58,7 +58,7 @@ func (m *Manager) handOver(ctx context.Context, plan *decide.Plan) {
 		m.cfg.Log.Error("cannot hand over a rollout", "key", plan.Key, "err", err)
 		return
 	}
-	m.cfg.Log.Info("another agent drives a rollout, because this host shuts down", "key", plan.Key, "driver", successor)
+	m.cfg.Log.Info("another agent takes over as coordinator of a rollout, because this host is shutting down", "key", plan.Key, "driver", successor)
 }
 
 // suspend ends the work of this member, and returns when the agent ends. It keeps its drain.

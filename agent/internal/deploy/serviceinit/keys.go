@@ -96,7 +96,7 @@ func (s *serviceRun) checkKeys() error {
 				suggest.Command("gossip service keygen") + "' writes the keys")
 		}
 	case spec == nil, spec.Compose == "" && spec.Dir == "":
-		return fmt.Errorf("with a key, %s needs a folder for its files; use -compose or -dir", s.Name)
+		return fmt.Errorf("with a key, %s needs a directory for its files; use -compose or -dir", s.Name)
 	default:
 		return s.installer().CheckFolder()
 	}

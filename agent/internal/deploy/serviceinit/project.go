@@ -92,7 +92,7 @@ func checkProject(s install.Spec, others []install.Spec, resolve resolver) error
 	for _, other := range others {
 		dir := filepath.Dir(other.Compose)
 		if dir == filepath.Dir(s.Compose) {
-			return fmt.Errorf("the service %s has the Compose project in %s; give %s a folder with another name",
+			return fmt.Errorf("the service %s has the Compose project in %s; give %s a directory with another name",
 				other.Service, dir, s.Service)
 		}
 
@@ -105,7 +105,7 @@ func checkProject(s install.Spec, others []install.Spec, resolve resolver) error
 		}
 		if other.Project == s.Project {
 			return fmt.Errorf("the service %s has the Compose project %s, in %s; "+
-				"give %s another name with 'name:' in %s, or with its folder",
+				"give %s another name with 'name:' in %s, or with its directory",
 				other.Service, other.Project, dir, s.Service, s.Compose)
 		}
 	}

@@ -50,7 +50,7 @@ func TestOneServiceForEachProject(t *testing.T) {
 		{"/srv/api/compose.yaml", "shop", "api", "project shop"},
 		{"/srv/api/compose.yaml", "", "shop", "project shop"},
 		{"/srv/SHOP/broken.yaml", "", "", "project shop"},
-		{"/srv/app/api.yaml", "api", "api", "a folder"},
+		{"/srv/app/api.yaml", "api", "api", "a directory"},
 		{"/opt/app/compose.yaml", "api", "shop", ""},
 		{"/srv/api/broken.yaml", "", "", ""},
 	} {

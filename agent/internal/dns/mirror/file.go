@@ -100,7 +100,7 @@ func (m *Mirror) reload(f *File) {
 	switch {
 	case err != nil && err.Error() != f.loggedError:
 		f.loggedError = err.Error()
-		m.log.Warn("the members file cannot be used; going on with the last one that could", "error", err)
+		m.log.Warn("the members file is unusable; keeping its last valid content", "error", err)
 	case err == nil && (f.loggedError != "" || m.store.Load().Rev != rev):
 		f.loggedError = ""
 		m.log.Info("read the members file", "members", len(m.source.Members))

@@ -123,7 +123,7 @@ func (m *Mirror) update(now time.Time, v client.View) (again time.Time) {
 		// The agent has never sent a list.
 		newError := v.Err != nil && (was.Err == nil || was.Err.Error() != v.Err.Error())
 		if newError {
-			m.log.Warn("the agent cannot be reached; DNS answers SERVFAIL until it is", "error", explainAuthError(v.Err))
+			m.log.Warn("the agent cannot be reached; DNS answers SERVFAIL in the meantime", "error", explainAuthError(v.Err))
 		}
 		return time.Time{}
 	case !v.Connected:
@@ -198,7 +198,7 @@ func (m *Mirror) withMissing(list []api.Member) []api.Member {
 // StaleLimit ends. After that, the mirror is not ready, and the result is zero.
 func (m *Mirror) outage(was client.View) (again time.Time) {
 	if was.Connected && m.cfg.StaleLimit > 0 {
-		m.log.Warn("the agent cannot be reached; DNS answers with what was known last, marked as stale",
+		m.log.Warn("the agent cannot be reached; DNS answers from the last known members, marked as stale",
 			"error", explainAuthError(m.source.Err), "limit", m.cfg.StaleLimit)
 	}
 

@@ -427,7 +427,7 @@ func (w *worker) deleteCheckpoints(keys ...string) {
 		return
 	}
 	if err := w.cfg.Checkpoints.DeleteCheckpoints(w.spec.Text, keys...); err != nil {
-		w.cfg.Log.Warn("cannot forget that an entry was handled", "key", keys[0], "err", err)
+		w.cfg.Log.Warn("cannot delete the record that an entry was handled", "key", keys[0], "err", err)
 	}
 }
 

@@ -172,7 +172,7 @@ var ErrClusterRuns = errors.New("the cluster is not lost: this agent is its memb
 	"to replace them, run '" + suggest.Command("gossip restore") + "' without -found")
 
 // ErrPartialFounding refuses to found a cluster with a selection of keys.
-var ErrPartialFounding = errors.New("a cluster can only be founded with the whole backup; remove -key and -key-prefix")
+var ErrPartialFounding = errors.New("a cluster can only be bootstrapped from the whole backup; remove -key and -key-prefix")
 
 // checkFounding returns an error unless the options allow a restore on an agent that waits.
 func (r *Request) checkFounding() error {

@@ -82,7 +82,7 @@ func (r *Request) planTokens(ctx context.Context, cl *client.Client, agent api.B
 	}
 
 	if added {
-		p.Warnings = append(p.Warnings, "this store knows no revocation of the added tokens; if you have revoked one since "+
+		p.Warnings = append(p.Warnings, "this store has no record that the added tokens were revoked; if you have revoked one since "+
 			r.File.Date()+", run '"+suggest.Command("gossip token rm")+"' again")
 	}
 	if added && !agent.ClusterTokens {

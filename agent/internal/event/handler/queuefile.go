@@ -74,7 +74,7 @@ func TakeQueue(dir string, log hclog.Logger) ([]Unstarted, error) {
 	}
 
 	if err := os.Remove(path); err != nil {
-		return nil, fmt.Errorf("%w; let the user of the agent write to that folder", err)
+		return nil, fmt.Errorf("%w; give the agent's user write access to that directory", err)
 	}
 	if err := safefile.SyncDir(path); err != nil {
 		log.Warn("after a power failure, the saved events may run again", "err", err)

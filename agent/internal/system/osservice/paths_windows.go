@@ -14,7 +14,7 @@ import (
 func SystemPaths() (Paths, error) {
 	dir, err := windows.KnownFolderPath(windows.FOLDERID_ProgramFiles, windows.KF_FLAG_DEFAULT)
 	if err != nil {
-		return Paths{}, fmt.Errorf("cannot find the folder Program Files: %w", err)
+		return Paths{}, fmt.Errorf("cannot find the Program Files directory: %w", err)
 	}
 	return WindowsPaths(dir), nil
 }

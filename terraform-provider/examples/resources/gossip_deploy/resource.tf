@@ -1,5 +1,5 @@
 # Each web host has run `gossip service init web`. The release reaches one host first. If it fails
-# there, that host returns to the release before, and the apply fails.
+# there, that host returns to the previous release, and the apply fails.
 resource "gossip_deploy" "web" {
   service = "web"
   release = "v42"

@@ -175,7 +175,7 @@ func (c *Change) addFolders(name string) error {
 	if exists && !isFolder {
 		fileOfEarlierRelease := info.Mode().IsRegular() && c.hasNoHostFile(dir)
 		if !fileOfEarlierRelease {
-			return fmt.Errorf("%s is a folder in the release, but a file or link on the host; move it away", c.folder.path(dir))
+			return fmt.Errorf("%s is a directory in the release, but a file or link on the host; move it away", c.folder.path(dir))
 		}
 	}
 	if !isFolder && !slices.Contains(c.next.Created, dir) {
@@ -224,7 +224,7 @@ func readFile(path string) (*file, error) {
 	case err != nil:
 		return nil, err
 	case !info.Mode().IsRegular():
-		return nil, fmt.Errorf("%s is a file in the release, but a folder or link on the host; move it away", path)
+		return nil, fmt.Errorf("%s is a file in the release, but a directory or link on the host; move it away", path)
 	case info.Size() > maxOriginals:
 		return nil, fmt.Errorf("the release would replace %s, which has more than %d MiB; move it away", path, maxOriginals>>20)
 	}

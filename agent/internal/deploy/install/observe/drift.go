@@ -70,13 +70,13 @@ func (m moment) drift(s Service, i Instance) api.Drift {
 		d.Remedy = "if it is obsolete, remove it with `sudo docker stop` and `sudo docker rm`, which keep its volumes"
 	case s.Deviation == OldSettings && !recreated:
 		d.Text = m.subject(s) + " has another definition than the release"
-		d.Remedy = "in the folder of the project, run `sudo docker compose up -d --no-deps --force-recreate " + s.Name + "`"
+		d.Remedy = "in the project directory, run `sudo docker compose up -d --no-deps --force-recreate " + s.Name + "`"
 	case s.Deviation == OtherData && !recreated:
-		d.Text = m.subject(s) + " has its data in another volume or folder than the release names"
+		d.Text = m.subject(s) + " has its data in a volume or directory that the release does not name"
 		d.Remedy = "put its present mount into the release, or move the data before you recreate " + s.Name
 	case s.Deviation == OldFiles && !restarted:
 		d.Text = m.subject(s) + " has started with other files than those of the release"
-		d.Remedy = "in the folder of the project, run `sudo docker compose restart " + s.Name + "`"
+		d.Remedy = "in the project directory, run `sudo docker compose restart " + s.Name + "`"
 	}
 
 	d.Age = api.Duration(max(0, m.now.Sub(since)))

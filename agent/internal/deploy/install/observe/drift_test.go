@@ -24,7 +24,7 @@ func TestDrift(t *testing.T) {
 		{Service{Image: "shop:v2", Worker: true}, "on-failure exit@40", exited, true},
 		{Service{Image: "shop:v2", Worker: true, Daemon: true}, "on-failure exit@5", exited, true},
 		{Service{Deviation: OldSettings}, "stop@9 exit@9 start@9", "has another definition than the release", false},
-		{Service{Deviation: OtherData}, "", "has its data in another volume or folder than the release names", false},
+		{Service{Deviation: OtherData}, "", "has its data in a volume or directory that the release does not name", false},
 		{Service{Deviation: OldFiles}, "stop@9 exit@9 start@9", "", false},
 	} {
 		e := shop()

@@ -189,7 +189,7 @@ var table = []row{
 	},
 	{
 		MissingMount, traffic,
-		"the release lacks a file or folder that it mounts",
+		"the release lacks a file or directory that it mounts",
 		"add the file, or remove the mount",
 	},
 	{

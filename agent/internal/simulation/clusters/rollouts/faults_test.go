@@ -74,7 +74,7 @@ func TestAnotherAgentTakesOver(t *testing.T) {
 					} else {
 						f.partition(1)
 					}
-					f.result(3, api.RolloutPaused, "its driver web1 is lost")
+					f.result(3, api.RolloutPaused, "its coordinator web1 is lost")
 					if r := f.control(3, action); r.Driver != "web3" {
 						t.Errorf("got %+v", r)
 					}
