@@ -124,8 +124,10 @@ func (s *Store) toWrites(req api.KVWriteRequest) ([]kv.Write, error) {
 				return nil, fmt.Errorf("cannot tell whether %q is protected already: %w", w.Key, err)
 			}
 		}
-		if err := s.canDecide(w); err != nil {
-			return nil, err
+		if w.If == nil || !req.LocalConditions {
+			if err := s.canDecide(w); err != nil {
+				return nil, err
+			}
 		}
 
 		if w.Prefix {

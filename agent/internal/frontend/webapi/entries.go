@@ -2,7 +2,6 @@ package webapi
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -69,22 +68,6 @@ func requiredVersion(params url.Values) (version *uint64, _ error) {
 
 var errOtherVersion = errors.New("nothing was written, because the entry has changed in the meantime")
 
-// checkVersion returns errOtherVersion unless a key has a version on this agent. 0 means no entry.
-func (s *session) checkVersion(ctx context.Context, key string, want uint64) error {
-	history, err := s.backend.KVHistory(ctx, api.KVHistoryRequest{Key: key})
-	if err != nil {
-		return err
-	}
-	var have uint64
-	if len(history.Entries) > 0 && !history.Entries[0].Deleted {
-		have = history.Entries[0].Version
-	}
-	if have != want {
-		return errOtherVersion
-	}
-	return nil
-}
-
 // errUnsaved is not the fault of the request.
 var errUnsaved = errors.New("the change was sent to the other members, but this agent cannot save it on its disk")
 
@@ -101,16 +84,12 @@ func (s *session) write(r *http.Request, w api.KVWrite) (any, error) {
 	}
 
 	// The store refuses conditions while the agent may lack entries. But each write of the page has
-	// one, and an operator must be able to write while most hosts are down. So the route compares
-	// the version itself, and not atomically.
-	if w.If != nil && s.view.Load().Confidence.Distrust() != "" {
-		if err := s.checkVersion(r.Context(), w.Key, *w.If); err != nil {
-			return nil, err
-		}
-		w.If = nil
-	}
-
-	resp, err := s.backend.KVWrite(r.Context(), api.KVWriteRequest{Writes: []api.KVWrite{w}, Force: force})
+	// one, and an operator must be able to write while most hosts are down.
+	resp, err := s.backend.KVWrite(r.Context(), api.KVWriteRequest{
+		Writes:          []api.KVWrite{w},
+		Force:           force,
+		LocalConditions: s.view.Load().Confidence.Distrust() != "",
+	})
 	if ops.OtherVersion(err) {
 		return nil, errOtherVersion
 	}

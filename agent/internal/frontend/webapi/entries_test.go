@@ -12,7 +12,8 @@ import (
 	"github.com/gossip/gossip/agent/internal/view"
 )
 
-// versioned is a backend whose keys have the version 7, apart from the deleted key "gone".
+// versioned is a backend whose keys have the version 7, apart from the deleted key "gone". Another
+// client changes the key "raced" just before each write.
 type versioned struct {
 	backend
 	written bool
@@ -25,11 +26,13 @@ func (*versioned) KVHistory(_ context.Context, req api.KVHistoryRequest) (api.KV
 }
 
 func (b *versioned) KVWrite(_ context.Context, req api.KVWriteRequest) (api.KVWriteResponse, error) {
-	switch w := req.Writes[0]; {
-	case w.If != nil && !b.members.Load().Confidence.Synced:
+	w := req.Writes[0]
+	have := map[string]uint64{"a": 7, "raced": 8}[w.Key]
+	switch {
+	case w.If != nil && !b.members.Load().Confidence.Synced && !req.LocalConditions:
 		return api.KVWriteResponse{}, context.DeadlineExceeded
-	case w.If != nil && *w.If != 7:
-		return api.KVWriteResponse{}, &kv.VersionError{Key: w.Key, Want: kv.Version(*w.If), Have: 7}
+	case w.If != nil && *w.If != have:
+		return api.KVWriteResponse{}, &kv.VersionError{Key: w.Key, Want: kv.Version(*w.If), Have: kv.Version(have)}
 	}
 	b.written = true
 	return api.KVWriteResponse{}, nil
@@ -57,6 +60,8 @@ func TestWriteWithAVersion(t *testing.T) {
 		{alone, "put?key=gone&if=0", 200},
 		{alone, "put?key=gone&if=7", 409},
 		{alone, "delete?key=a&if=6", 409},
+		{alone, "put?key=raced&if=7", 409},
+		{alone, "delete?key=raced&if=7", 409},
 	} {
 		b := &versioned{backend: fixture()}
 		if tc.joined {

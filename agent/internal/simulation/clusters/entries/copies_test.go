@@ -11,6 +11,7 @@ import (
 
 	"github.com/gossip/gossip/agent"
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/backend"
 	"github.com/gossip/gossip/agent/internal/simulation/clustertest"
 	"github.com/gossip/gossip/agent/internal/simulation/harness"
 	"github.com/gossip/gossip/agent/internal/simulation/inmemory"
@@ -267,6 +268,27 @@ func TestDeletionsOfAbsentKeys(t *testing.T) {
 		cutFirst(c)
 		if err := change(c, api.KVWrite{Key: "absent", Delete: true}); err == nil {
 			t.Error("a deletion has succeeded, although no member could be asked for the key")
+		}
+	})
+}
+
+// The web page creates and changes keys on an isolated agent, where other clients are refused.
+func TestLocalConditionsOnAnIsolatedAgent(t *testing.T) {
+	withAgents(t, 3, func(t *testing.T, c *clustertest.Cluster) {
+		cutFirst(c)
+		time.Sleep(time.Minute)
+
+		create := api.KVWrite{Key: "new", Value: []byte("v"), If: new(uint64(0))}
+		if err := change(c, create); err == nil || errors.Is(err, api.ErrUncopied) {
+			t.Fatalf("without LocalConditions: got %v, want a refusal", err)
+		}
+
+		req := api.KVWriteRequest{Writes: []api.KVWrite{create}, LocalConditions: true}
+		_, err := c.Nth(0).Session().KVWrite(t.Context(), req)
+		c.Must(err)
+		_, err = c.Nth(0).Session().KVWrite(t.Context(), req)
+		if !backend.OtherVersion(err) {
+			t.Errorf("a second write with the same condition: got %v", err)
 		}
 	})
 }
