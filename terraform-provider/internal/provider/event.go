@@ -339,6 +339,7 @@ func failures(response api.EventReceiptsResponse) []string {
 	reasons := map[string]string{
 		api.ReceiptFailed:  "the handler failed",
 		api.ReceiptLost:    "the agent received the event, but was too slow to handle it",
+		api.ReceiptSkipped: "skipped the event, because a newer one of this name came first",
 		api.ReceiptMissing: "did not receive the event in time",
 		api.ReceiptSilent:  "did not respond, or its response cannot be read",
 		api.ReceiptDied:    "restarted or failed before it reported a result; its handlers may have run",

@@ -71,6 +71,7 @@ func TestEventWithoutWait(t *testing.T) {
 
 		"silent":     {prepare: answers(api.ReceiptSilent), fails: true, says: "n2: did not respond"},
 		"missing":    {prepare: answers(api.ReceiptMissing), fails: true, says: "n2: did not receive"},
+		"skipped":    {prepare: answers(api.ReceiptSkipped), fails: true, says: "n2: skipped the event"},
 		"no handler": {prepare: answers(api.ReceiptNoHandler), fails: true, says: `timeout = "0s"`},
 		"too slow":   {prepare: answers(api.ReceiptRunning), fails: true, says: "n2: the handler was still running"},
 		"failed":     {prepare: answers(api.ReceiptFailed), fails: true, says: "n2: the handler failed"},

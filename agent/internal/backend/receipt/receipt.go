@@ -232,10 +232,23 @@ func (t *Store) Find(id ID) api.EventReceipt {
 		return api.EventReceipt{Status: api.ReceiptMissing, Handlers: []api.HandlerRun{}}
 	}
 
+	if t.replaced(rec) {
+		return t.receiptOfReplaced(rec)
+	}
+	return t.ownReceipt(rec)
+}
+
+// replaced reports whether a newer event of its name keeps an event from the handlers. The caller
+// holds mu.
+func (t *Store) replaced(rec *record) bool {
+	held := rec.coalesce && !rec.handed && !rec.lost
+	return rec.outdated || (held && rec.id.LTime < t.newest[rec.name])
+}
+
+// ownReceipt returns the receipt of an event that was not replaced. The caller holds mu.
+func (t *Store) ownReceipt(rec *record) api.EventReceipt {
 	r := api.EventReceipt{Handlers: append([]api.HandlerRun{}, rec.runs...)}
 	switch {
-	case rec.outdated:
-		r.Status = api.ReceiptSuperseded
 	case rec.lost:
 		r.Status = api.ReceiptLost
 	case rec.handed:
@@ -243,11 +256,35 @@ func (t *Store) Find(id ID) api.EventReceipt {
 	case !rec.coalesce && rec.number < t.lastHanded:
 		// A later event has reached the handlers, so this one was dropped.
 		r.Status = api.ReceiptLost
-	case rec.coalesce && rec.id.LTime < t.newest[rec.name]:
-		// A newer, equal event has reached the handlers in its place.
-		r.Status = api.ReceiptSuperseded
 	default:
 		r.Status = api.ReceiptWaiting
+	}
+	return r
+}
+
+// receiptOfReplaced returns the result of the next repeat of a replaced event. Without a repeat, no
+// handler gets its payload, so it counts as skipped. The caller holds mu.
+func (t *Store) receiptOfReplaced(rec *record) api.EventReceipt {
+	var repeat *record
+	status := api.ReceiptSkipped
+	for _, other := range t.records {
+		if other.name != rec.name || other.id.LTime < rec.id.LTime || t.replaced(other) {
+			continue
+		}
+		if other.id.Hash == rec.id.Hash && (repeat == nil || other.id.LTime < repeat.id.LTime) {
+			repeat = other
+		}
+		if other.handed && len(other.runs) == 0 { // handlers select events by name, so none has missed it
+			status = api.ReceiptNoHandler
+		}
+	}
+	if repeat == nil {
+		return api.EventReceipt{Status: status, Handlers: []api.HandlerRun{}}
+	}
+
+	r := t.ownReceipt(repeat)
+	if r.Status == api.ReceiptOK {
+		r.Status = api.ReceiptSuperseded
 	}
 	return r
 }

@@ -95,7 +95,7 @@ func TestEventsThatNeverReachAHandler(t *testing.T) {
 	tr.Handed(events[4], nil) // two with the same time: both are the newest
 	tr.Handed(events[3], nil)
 	tr.Gone(events[6])
-	want := []string{"lost", "superseded", "no-handler", "no-handler", "no-handler", "waiting", "lost", "waiting"}
+	want := []string{"lost", "no-handler", "no-handler", "no-handler", "no-handler", "waiting", "lost", "waiting"}
 	for i, e := range events {
 		if got := words(tr.Find(receipt.IDOf(e))); got != want[i] {
 			t.Errorf("event %d: got %s, want %s", i, got, want[i])
@@ -104,6 +104,55 @@ func TestEventsThatNeverReachAHandler(t *testing.T) {
 	for _, i := range []int{0, 1, 2} {
 		if r := tr.Find(receipt.IDOf(events[i])); !receipt.Final(r) {
 			t.Errorf("%s is not final", words(r))
+		}
+	}
+}
+
+// An event that never reaches the handlers is a success only if they have succeeded for its payload.
+func TestReplacedEvent(t *testing.T) {
+	t.Parallel()
+	type step func(*receipt.Store)
+	first := user(1, "deploy", "v1", true)
+	other := user(2, "deploy", "v2", true)
+	repeat := user(3, "deploy", "v1", true)
+	newest := user(4, "deploy", "v3", true)
+
+	holds := func(e *event.User) step { return func(s *receipt.Store) { s.Heard(e) } }
+	drops := func(e *event.User) step { return func(s *receipt.Store) { s.Heard(e); s.Superseded(e) } }
+	queues := func(e *event.User, commands ...string) step {
+		return func(s *receipt.Store) { s.Heard(e); s.Handed(e, commands) }
+	}
+	runs := func(e *event.User, err error) step {
+		return func(s *receipt.Store) {
+			queues(e, "a")(s)
+			s.Started(e, "a")
+			s.Ended(e, "a", time.Second, err, "")
+		}
+	}
+
+	for name, tt := range map[string]struct {
+		steps   []step
+		want    string
+		success bool
+	}{
+		"late":                 {[]step{runs(other, nil), drops(first)}, "skipped", false},
+		"late, and still held": {[]step{runs(other, nil), holds(first)}, "skipped", false},
+		"late after a repeat":  {[]step{runs(repeat, nil), runs(newest, nil), drops(first)}, "superseded a=ok", true},
+		"late without handler": {[]step{queues(other), drops(first)}, "no-handler", true},
+		"merged":               {[]step{holds(first), runs(repeat, nil)}, "superseded a=ok", true},
+		"the repeat is held":   {[]step{holds(first), holds(repeat), runs(other, nil)}, "waiting", false},
+		"the repeat is queued": {[]step{holds(first), queues(repeat, "a")}, "running a=queued", false},
+		"the repeat fails":     {[]step{holds(first), runs(repeat, errors.New("no"))}, "failed a=failed", false},
+		"the repeat is late":   {[]step{runs(newest, nil), holds(first), drops(repeat)}, "skipped", false},
+	} {
+		store := receipt.NewStore(0)
+		for _, step := range tt.steps {
+			step(store)
+		}
+		message, errEncode := receipt.Encode(store.Find(receipt.IDOf(first)), 1000)
+		r, errDecode := receipt.Decode(message)
+		if err := errors.Join(errEncode, errDecode); err != nil || words(r) != tt.want || r.Acceptable() != tt.success {
+			t.Errorf("%s: got %q, %v; want %q", name, words(r), err, tt.want)
 		}
 	}
 }

@@ -93,10 +93,11 @@ async function fire(name, payload, alive) {
 
 function progress([name, payload, ended, error, counts, down]) {
   const all = Object.values(counts).reduce((a, b) => a + b, 0);
-  const {pending = 0, silent = 0, missing = 0, failed = 0, lost = 0, died = 0, waiting = 0, running = 0, unknown = 0} = counts;
+  const {pending = 0, silent = 0, missing = 0, waiting = 0, running = 0, unknown = 0} = counts;
+  const {failed = 0, lost = 0, skipped = 0, died = 0} = counts;
   const reached = all - pending - silent - missing, busy = waiting + running;
   const bar = all > 0 && el('progress', {max: all, value: reached, 'aria-label': 'Members with the event'});
-  const faults = failed + lost + died + (ended ? silent + missing : 0);
+  const faults = failed + lost + skipped + died + (ended ? silent + missing : 0);
   const text = error || (faults ? `${plural(faults, 'member')} did not handle the event.`
     : all === 0 ? 'Sending the event …'
       : reached < all ? `${reached} of ${plural(all, 'member')} have the event …`

@@ -28,6 +28,7 @@ const tones = {
   passing: 'ok', warning: 'warn', critical: 'bad', maintenance: 'off', gone: 'off',
   serving: 'ok', held: 'warn', draining: 'off', down: 'bad',
   ok: 'ok', 'no-handler': 'ok', superseded: 'off', waiting: 'busy', running: 'busy', queued: 'busy', pending: 'busy',
+  skipped: 'bad',
   died: 'bad', lost: 'bad', missing: 'bad', silent: 'bad', dropped: 'bad', done: 'ok', same: 'ok', other: 'warn', warn: 'warn', fault: 'bad',
   join: 'ok', leave: 'off', update: 'off', reap: 'off',
   suspect: 'warn', 'probe-failed': 'warn', 'declared-failed': 'bad',
