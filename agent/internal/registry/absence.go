@@ -13,7 +13,7 @@ import (
 
 // Results do not survive an absence: a reboot, or a time without a running agent in which the other
 // members mark it as failed. Another host may have become the primary meanwhile. The reports to ttl
-// checks stay until their deadlines, because the agent cannot ask for new ones.
+// checks stay until their deadlines, because the agent cannot ask for new ones; see keepsReport.
 //
 // A short pause is no absence. It often hits all hosts at once, as a snapshot of their machines does,
 // and no instance would be left.
@@ -29,9 +29,24 @@ const (
 	resultWait = time.Second
 )
 
-// wasAbsent reports whether there was an absence since the last run. Earlier versions save no boot ID.
+// rebooted reports whether the host has booted since the last run. Earlier versions save no boot ID.
+func (r *Registry) rebooted(previous *savedResults) bool {
+	return previous.Boot != "" && r.cfg.Boot != "" && previous.Boot != r.cfg.Boot
+}
+
+// keepsReport reports whether a check is a ttl check whose last report still counts. A reboot has ended
+// the program that a service's report was about. A check of the node is about no such program, and may
+// get a report only once a day. The instance of a container ends with its process anyway.
+func (r *Registry) keepsReport(c definition.Check, previous *savedResults) bool {
+	if c.Type != definition.TypeTTL {
+		return false
+	}
+	return !r.rebooted(previous) || c.ServiceID == "" || c.OutlastsTTL
+}
+
+// wasAbsent reports whether there was an absence since the last run.
 func (r *Registry) wasAbsent(now time.Time, previous *savedResults) bool {
-	if previous.Boot != "" && r.cfg.Boot != "" && previous.Boot != r.cfg.Boot {
+	if r.rebooted(previous) {
 		return true
 	}
 	if now.Sub(previous.Time).Abs() <= maxAbsence {

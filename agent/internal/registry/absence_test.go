@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/gossip/gossip/agent/internal/registry/definition"
 	"github.com/gossip/gossip/agent/service"
 )
 
@@ -90,6 +91,62 @@ func TestResultsAfterAbsence(t *testing.T) {
 		n.restartAfter(time.Minute)
 		time.Sleep(heartbeat)
 		n.is(service.Passing)
+	})
+}
+
+func TestReportsAfterAReboot(t *testing.T) {
+	reported := func(n *node, text string) {
+		n.boot = "first"
+		n.restartAfter(0)
+		n.must(n.register(text))
+		n.must(n.report(service.Passing))
+	}
+	for name, tt := range map[string]struct {
+		service, boot string
+		down          time.Duration
+		want          service.Status
+	}{
+		"only the agent restarts": {ttl, "first", 5 * time.Minute, service.Passing},
+		"unknown boot":            {ttl, "", time.Second, service.Passing},
+		"quick reboot":            {ttl, "second", time.Second, service.Critical},
+		"slow reboot":             {ttl, "second", 5 * time.Minute, service.Critical},
+		"initial status":          {passingTTL, "second", time.Second, service.Critical},
+	} {
+		onNode(t, name, func(n *node) {
+			reported(n, tt.service)
+			n.boot = tt.boot
+			n.restartAfter(tt.down)
+			n.always(tt.want)
+
+			// A further start in the same boot changes nothing.
+			n.Stop()
+			n.restartAfter(0)
+			n.always(tt.want)
+
+			n.must(n.report(service.Passing))
+			n.is(service.Passing)
+		})
+	}
+	onNode(t, "the service has its ttl for a new report", func(n *node) {
+		reported(n, `{"name":"web","port":80,"check":{"ttl":"10m","deregister_critical_service_after":"1m"}}`)
+		n.boot = "second"
+		n.restartAfter(time.Second)
+		time.Sleep(9 * time.Minute)
+		n.must(n.report(service.Passing))
+		n.is(service.Passing)
+	})
+	onNode(t, "a daily check of the node", func(n *node) {
+		n.boot = "first"
+		n.restartAfter(0)
+		backup := definition.Check{ID: "backup", TTL: 25 * time.Hour}
+		backup.Complete()
+		n.must(n.register(unchecked))
+		n.must(n.RegisterCheck(backup))
+		n.must(n.UpdateCheck(backup.ID, service.Passing, ""))
+
+		n.boot = "second"
+		n.restartAfter(time.Hour)
+		n.always(service.Passing)
 	})
 }
 

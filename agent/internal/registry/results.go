@@ -104,8 +104,8 @@ func (r *Registry) keepResults(ctx context.Context) {
 }
 
 // restoreResults gives the checks their results of the last run, and decides whether the agent was
-// absent since then. After an absence, only ttl checks keep their results, because the agent cannot
-// run them again. The caller holds mu.
+// absent since then. After an absence, only ttl checks can keep their results, because the agent
+// cannot run them again. The caller holds mu.
 func (r *Registry) restoreResults() {
 	previous := r.files.previous
 	r.resumed = map[string]bool{}
@@ -132,7 +132,7 @@ func (r *Registry) restoreResults() {
 		}
 
 		switch {
-		case c.Type == definition.TypeTTL:
+		case r.keepsReport(c, previous):
 			r.restoreResult(c, previous, now)
 		case tooOld:
 			r.checks.Discard(c.ID)
@@ -157,7 +157,7 @@ func (r *Registry) forgetPublished(serviceID string) {
 }
 
 // restoreResult gives one check its saved result, if there is one. If the agent was absent, only a
-// ttl check gets its result back; for other checks, just the time of a failure is recorded.
+// check that keeps its report gets it back; for other checks, just the time of a failure is recorded.
 // The caller holds mu.
 func (r *Registry) restoreResult(c definition.Check, previous *savedResults, now time.Time) {
 	ttl := c.Type == definition.TypeTTL
@@ -184,8 +184,11 @@ func (r *Registry) restoreResult(c definition.Check, previous *savedResults, now
 		r.noteFailure(c.ServiceID, last.Since)
 		last.Since = now // the time without an agent does not count for deregistration
 	}
-	if r.absent && !ttl {
+	if r.absent && !r.keepsReport(c, previous) {
 		return
+	}
+	if ttl && last.Status == service.Critical && last.Since.IsZero() {
+		r.checks.Discard(c.ID) // the initial status must not replace a report that was discarded
 	}
 
 	r.resumed[c.ID] = !ttl

@@ -353,6 +353,11 @@ func (v *verdict) returned(h *member) bool {
 // rebooted applies that h has its power back. It must follow started.
 func (m *model) rebooted(h *member) {
 	h.booted = time.Now()
+	for slot := range h.instances { // the agent discards the reports to ttl checks
+		i := &h.instances[slot]
+		i.passes = min(i.passes, maybe)
+		i.passed.least = time.Time{}
+	}
 	for _, o := range m.peers(h) {
 		l := &o.links[h.index]
 		l.rebooted = o.running && !l.noticed.IsZero() && m.connected() && passed(m.calm)
