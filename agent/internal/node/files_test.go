@@ -12,6 +12,7 @@ import (
 	"github.com/gossip/gossip/agent"
 	"github.com/gossip/gossip/agent/agenttest"
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/config"
 	"github.com/gossip/gossip/agent/internal/node"
 	"github.com/gossip/gossip/agent/internal/node/nodetest"
 	"github.com/gossip/gossip/agent/internal/simulation/harness"
@@ -164,6 +165,36 @@ func TestDataDirThatCannotBeUsed(t *testing.T) {
 		if n := strings.Count(log.String(), "will forget its cluster"); n != 1 {
 			t.Errorf("agent %s with the data directory %s logs %d warnings, want 1:\n%s", name, path, n, log)
 		}
+	}
+}
+
+// A user who has set no data_dir also learns that changes are not saved. Only tags change as in Serf.
+func TestDefaultDataDirThatCannotBeCreated(t *testing.T) { // not parallel: it sets variables
+	file := filepath.Join(t.TempDir(), "file")
+	if err := os.WriteFile(file, nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("STATE_DIRECTORY", filepath.Join(file, "gossip"))
+	t.Setenv("LocalAppData", file)
+
+	for dir, reported := range map[string]bool{config.DefaultDataDir(): true, "": false} {
+		a := nodetest.Start(t, "a", func(cfg *agent.Config) { cfg.DataDir = dir })
+		c, ctx := nodetest.Dial(t, a), t.Context()
+		written, err := c.KVWrite(ctx, api.KVWrite{Key: "k"})
+		report, doctorErr := c.Doctor(ctx, api.DoctorRequest{})
+		for what, got := range map[string]any{
+			"entry":       fmt.Sprint(written.Unsaved, err),
+			"doctor":      fmt.Sprint(report, doctorErr),
+			"maintenance": c.ServiceMaintenance(ctx, api.ServiceMaintenanceRequest{On: true}),
+		} {
+			if strings.Contains(fmt.Sprint(got), "data_dir: unusable folder") != reported {
+				t.Errorf("data_dir %q, %s: got %v", dir, what, got)
+			}
+		}
+		if err := c.UpdateTags(ctx, map[string]string{"a": "b"}, nil); err != nil {
+			t.Errorf("data_dir %q, tag: %v", dir, err)
+		}
+		nodetest.Stop(t, a)
 	}
 }
 

@@ -227,7 +227,7 @@ func (a *Agent) openCluster() error {
 		cluster.Place{
 			Addrs:       a.addrs,
 			Dir:         a.dataDir,
-			Unusable:    a.dataDirErr,
+			Unusable:    a.unsavedTagsErr(),
 			FormerNames: a.formerNames(),
 			Transport:   a.host.Transport,
 			DNS:         a.host.DNS,
