@@ -112,7 +112,7 @@ func (f *Frontend) accessConfig(s config.Config) (cfg access.Config, err error) 
 		return cfg, err
 	}
 	if cfg.Admins == nil {
-		cfg.Admins = f.defaultAdmins(s, openRPC)
+		cfg.Admins = f.defaultAdmins(s)
 	}
 
 	for name, text := range s.TLSClientLevels {

@@ -15,7 +15,7 @@ var canIdentify = localuser.Works
 // register services and update checks, so no service loses its traffic.
 //
 // It returns nil, so that all users have the same rights, where it cannot recognize administrators.
-func (f *Frontend) defaultAdmins(s config.Config, openRPC bool) func(net.Conn) (string, bool) {
+func (f *Frontend) defaultAdmins(s config.Config) func(net.Conn) (string, bool) {
 	chosen := s.DefaultLevel != "" || s.RPCAuth != "" || s.SocketGroup != "" || s.SocketMode != ""
 	if chosen || !f.rpcOnLoopback() {
 		return nil
@@ -23,7 +23,7 @@ func (f *Frontend) defaultAdmins(s config.Config, openRPC bool) func(net.Conn) (
 	switch {
 	case f.cfg.LocalToken != "": // administrators send that token
 		return func(net.Conn) (string, bool) { return "", false }
-	case openRPC && canIdentify():
+	case canIdentify():
 		return f.identify(localuser.NoGroup)
 	}
 	return nil

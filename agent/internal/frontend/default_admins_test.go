@@ -9,6 +9,7 @@ import (
 func TestWhenLocalUsersDifferByDefault(t *testing.T) { // not parallel: it replaces canIdentify
 	defer func(works func() bool) { canIdentify = works }(canIdentify)
 	const loopback = "127.0.0.1:7373"
+	certificates := config.Config{TLSClientCA: "ca", TLSClientLevels: map[string]string{"a": "read"}}
 
 	for name, tt := range map[string]struct {
 		rpc         string
@@ -24,8 +25,12 @@ func TestWhenLocalUsersDifferByDefault(t *testing.T) { // not parallel: it repla
 		"a Unix socket":    {rpc: "unix:///run/rpc.sock"},
 		"default_level":    {rpc: loopback, settings: config.Config{DefaultLevel: "operate"}},
 		"rpc_auth":         {rpc: loopback, settings: config.Config{RPCAuth: "s"}},
-		"tokens":           {rpc: loopback, settings: config.Config{TokensFile: "t"}},
 		"socket_group":     {rpc: loopback, settings: config.Config{SocketGroup: "g"}},
+
+		"tokens":                   {rpc: loopback, settings: config.Config{TokensFile: "t"}, differ: true},
+		"certificates":             {rpc: loopback, settings: certificates, differ: true},
+		"tokens and default_level": {rpc: loopback, settings: config.Config{TokensFile: "t", DefaultLevel: "operate"}},
+		"tokens without tcp_diag":  {rpc: loopback, settings: config.Config{TokensFile: "t"}, blindKernel: true},
 
 		"a service":                    {rpc: loopback, blindKernel: true, localToken: "t", differ: true},
 		"a service with tokens":        {rpc: loopback, blindKernel: true, localToken: "t", settings: config.Config{TokensFile: "t"}, differ: true},
