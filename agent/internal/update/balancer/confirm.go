@@ -312,10 +312,11 @@ func (b *Balancers) down(member, service string) (why string, down bool) {
 	return "", false
 }
 
-// outlived reports whether a member has left a running load balancer of a service behind.
+// outlived reports whether a member has left a running load balancer of a service behind. "" is any
+// service. Nothing reports when that load balancer stops, so it counts until an operator forgets it.
 func (b *Balancers) outlived(member, service string) bool {
 	return slices.ContainsFunc(b.keys(key(member, ""), api.BalancerQuestion{Service: service}), func(key string) bool {
-		e := b.cfg.Store.Get(key)
-		return announcementOf(e).Outlives && time.Since(e.Version.Time()) < forgetTime
+		a := announcementOf(b.cfg.Store.Get(key))
+		return a.Outlives && !a.ShutDown && len(a.Services) > 0
 	})
 }

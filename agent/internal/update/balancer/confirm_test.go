@@ -24,6 +24,7 @@ func TestConfirm(t *testing.T) {
 		silent  fault = func(r *rig, _ *Change) { r.callErr = peer.ErrNoAnswer }
 		left    fault = func(r *rig, _ *Change) { r.leave() }
 		pruned  fault = func(r *rig, _ *Change) { r.view.Publish([]*view.Member{{Name: "web"}}) }
+		reaped  fault = func(r *rig, _ *Change) { r.web.Removed("lb") }
 		forced  fault = func(_ *rig, c *Change) { c.SkipGone = true }
 		forget  fault = func(r *rig, _ *Change) { _, _ = r.web.Forget("lb") }
 		another fault = func(r *rig, _ *Change) { _, _, _ = r.web.Attach(api.BalancerRequest{Name: "new"}) }
@@ -65,7 +66,10 @@ func TestConfirm(t *testing.T) {
 		"force-leave":           {[]fault{removed}, time.Minute, nothing},
 		"only the agent left":   {[]fault{left}, time.Minute, `^15s 0 \[\] \[.*has left.*\] <nil>`},
 		"left, not listed":      {[]fault{left, pruned}, time.Minute, `^15s 0 \[\] \[.*has left.*\] <nil>`},
-		"left a day ago":        {[]fault{left, after(forgetTime + time.Second)}, time.Minute, nothing},
+		"left a day ago":        {[]fault{left, after(forgetTime + time.Second)}, time.Minute, `^15s 0 \[\] \[.*has left.*\] <nil>`},
+		"left a week ago":       {[]fault{left, pruned, reaped, after(7 * forgetTime), another}, time.Minute, `^15s 0 \[\] \[.*has left.*\] <nil>`},
+		"left, forgotten":       {[]fault{left, pruned, forget}, time.Minute, nothing},
+		"left, then shut down":  {[]fault{preStop, left, killed, failed, pruned}, time.Minute, nothing},
 		"failed, not listed":    {[]fault{failed, pruned}, time.Minute, `^15s 0 \[\] \[.*is not listed.*forget-balancer lb.*\] <nil>`},
 		"failed a week ago":     {[]fault{failed, after(7 * forgetTime), pruned, another}, time.Minute, `^15s 0 \[\] \[.*is not listed.*\] <nil>`},
 		"not listed, forced":    {[]fault{failed, pruned, forced}, time.Minute, `^0s 0 \[.*is not listed.*\] \[\] <nil>`},

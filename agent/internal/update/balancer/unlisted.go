@@ -36,7 +36,7 @@ func (b *Balancers) buryOrphans() {
 	}
 	for _, entry := range b.keys(prefix, api.BalancerQuestion{}) {
 		node, _ := splitKey(entry)
-		if _, listed := snap.Member(node); listed || b.mayStillServe(node, "") {
+		if _, listed := snap.Member(node); listed || b.mayStillServe(node, "") || b.outlived(node, "") {
 			continue
 		}
 		if e := b.cfg.Store.Get(entry); e != nil && time.Since(e.Version.Time()) > forgetTime {

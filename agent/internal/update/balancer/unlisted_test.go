@@ -15,9 +15,10 @@ func TestWhatUnlistedMembersLeaveBehind(t *testing.T) {
 		end  func(*rig)
 		kept bool
 	}{
-		"its agent has failed":   {func(*rig) {}, true},
-		"its host has shut down": {func(r *rig) { r.lb.PreStop(); r.detach() }, false},
-		"its agent has left":     {func(r *rig) { r.detach(); _ = r.lb.Leaving(); r.lb.publishProblems() }, false},
+		"its agent has failed":    {func(*rig) {}, true},
+		"only its agent has left": {func(r *rig) { _ = r.lb.Leaving() }, true},
+		"its host has shut down":  {func(r *rig) { r.lb.PreStop(); r.detach() }, false},
+		"its agent has left":      {func(r *rig) { r.detach(); _ = r.lb.Leaving(); r.lb.publishProblems() }, false},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			r := newRig(t)
