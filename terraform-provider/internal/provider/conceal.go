@@ -1,34 +1,54 @@
 package provider
 
 import (
-	"fmt"
+	"strings"
 
 	"github.com/gossip/gossip/agent/api"
-	"github.com/gossip/gossip/agent/x/suggest"
+	"github.com/gossip/gossip/agent/x/gate"
 )
 
-// A handler can print any part of its payload or value in any encoding, and Terraform does not tell a
-// provider which values are sensitive. So no diagnostic has the output of an event or entry handler.
-//
-// The result of a rollout is a text that mixes the cause with such output. This file hides it for
-// write-only values.
+// A handler can print any part of its payload or value in any encoding, and so can the page or script
+// of a check. Terraform does not tell a provider which values are sensitive. So no diagnostic of an
+// event or entry has such output, or the response to the query of a gate.
 
 const concealed = "the output is hidden, because it may quote a secret"
 
-func conceal(text *string) {
-	if *text != "" {
-		*text = concealed
+// concealRollout replaces each text in which the agent can quote a handler or a check. Warnings
+// have no such output.
+func concealRollout(r *api.Rollout) {
+	reason := concealed
+	for i := range r.Members {
+		m := &r.Members[i]
+		if m.Error == "" {
+			continue
+		}
+		m.Error = concealed
+		if failed := m.Name + " failed: "; strings.HasPrefix(r.Reason, failed) {
+			reason = failed + concealed
+		}
+	}
+
+	if r.Reason != "" && mayQuoteOutput(*r) {
+		r.Reason = reason
 	}
 }
 
-// concealRollout replaces each text in which the agent can quote a handler or a check.
-func concealRollout(r *api.Rollout) {
-	conceal(&r.Reason)
-	for i := range r.Members {
-		conceal(&r.Members[i].Error)
+// mayQuoteOutput reports whether the reason of a rollout can have the error of a member. The errors
+// of the members do not show that, because their reports can arrive after the reason.
+func mayQuoteOutput(r api.Rollout) bool {
+	switch r.State {
+	case api.RolloutSuperseded:
+		return false
+	case api.RolloutPaused:
+		return r.Code == "members-failed" || r.Code == "rollback-failed"
 	}
-	if len(r.Warnings) > 0 {
-		r.Warnings = []string{fmt.Sprintf("warnings are not shown for a write-only value; run `%s`",
-			suggest.Command("gossip rollout status", r.Key))}
+	return true
+}
+
+// describeCheck returns the text of a failed check without its output.
+func describeCheck(failed gate.CheckError) string {
+	if failed.Status != "" { // otherwise package gate has written the output
+		failed.Output = concealed
 	}
+	return failed.Error()
 }

@@ -36,6 +36,7 @@ func TestFailedHandlersAreReported(t *testing.T) {
 		"gossip_event.wait":      {payload + "wait = {}", "error"},
 		"gossip_event.handlers":  {payload + `gate = { query = "release", check_handlers = true }`, "error"},
 		"gossip_event.query":     {payload + `gate = { query = "release", check_handlers = false, timeout = "1ms" }`, "error"},
+		"gossip_event.gate":      {"name = \"deploy\"\npayload = sensitive(\"hunter\")\n" + `gate = { query = "release", check_handlers = false, timeout = "1ms" }`, "error"},
 		"gossip_entry.plain":     {"key = \"app/a\"\nvalue = sensitive(\"hunter\")", "error"},
 		"gossip_entry.sensitive": {"key = \"app/e\"\nvalue = sensitive(\"hunter\")\nwait = { timeout = \"5s\" }", "error"},
 		"gossip_entry.unhandled": {value + `key = "other"`, ""},

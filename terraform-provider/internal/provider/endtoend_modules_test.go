@@ -49,7 +49,7 @@ func TestModulesForReal(t *testing.T) {
 		// If members respond with another text, the deployment stops after the first wave, and the
 		// error lists them.
 		out, err := w.Try(t, "apply", "-auto-approve", "-var=release=v2", `-var=waves=["canary","rest"]`, "-var=wave_timeout=1ms", "-var=query_timeout=1m")
-		if err == nil || !strings.Contains(out, `web-1: responded "v1"`) || strings.Contains(out, "wave_2[0]: Creating") {
+		if err == nil || !strings.Contains(out, "web-1: responded differently") || strings.Contains(out, "wave_2[0]: Creating") {
 			t.Errorf("a deploy that nobody followed ended with %v:\n%s", err, out)
 		}
 	})

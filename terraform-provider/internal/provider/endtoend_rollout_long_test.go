@@ -20,7 +20,7 @@ func TestEntryRolloutFails(t *testing.T) {
 	r.configure("e", "v1", "")
 	r.expect(applyNow, "1 added", "web-2 (updated): has no check")
 	r.configure("e", "bad", "")
-	r.expect(applyNow, "Error: The rollout was rolled back", "Cause: web-1 failed: handler", "cannot unpack")
+	r.expect(applyNow, "Error: The rollout was rolled back", "Cause: web-1 failed: the output is hidden")
 	r.has("v1", "v1 v1 bad v1")
 	r.expect("plan -refresh=false -out=plan", `"v1" -> "bad"`)
 

@@ -134,7 +134,7 @@ func TestEntryRolloutPaused(t *testing.T) {
 	writeEntry(t, r.client, "release", "v1")()
 	r.configure("e", "bad", `on_failure = "pause"`)
 	r.Write(t, "more.tf", "import {\n  to = gossip_entry.e\n  id = \"release\"\n}\n")
-	r.expect(applyNow, "Error: The rollout is paused", "cannot unpack")
+	r.expect(applyNow, "Error: The rollout is paused", "web-1 failed: the output is hidden")
 	if e, _, err := r.client.KVGet(t.Context(), "release"); err != nil || string(e.Value) != "bad" {
 		t.Fatalf("the agent of the provider has %q (%v), want the candidate", e.Value, err)
 	}

@@ -118,7 +118,6 @@ type entryChange struct {
 	timeout        time.Duration // of a request
 	rolloutTimeout time.Duration
 	waitsForAll    bool  // the argument wait demands more than a write's own confirmation
-	secret         bool  // the new or the earlier value is write-only
 	unprotected    bool  // this change has removed the protection
 	uncopied       error // why the written value may be only on the agent's host
 }
@@ -282,9 +281,7 @@ func (c *entryChange) endOtherRollout(ctx context.Context, plannedID string) boo
 		rollout, err = c.agent.FollowRollout(following, rollout)
 	}
 
-	if c.secret {
-		concealRollout(&rollout)
-	}
+	concealRollout(&rollout)
 	addWarnings(c.diags, fmt.Sprintf("Warnings of the aborted rollout of %q", c.write.Key), rollout.Warnings)
 
 	if err == nil {

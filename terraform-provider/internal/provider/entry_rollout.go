@@ -215,9 +215,7 @@ func (c *entryChange) rollOut(ctx context.Context) api.Rollout {
 		err = describeRolloutTimeout(rollout, err)
 	}
 
-	if c.secret {
-		concealRollout(&rollout)
-	}
+	concealRollout(&rollout)
 	addWarnings(diags, fmt.Sprintf("Warnings of the rollout of %q", write.Key), rolloutWarnings(rollout))
 	addOverridden(diags, fmt.Sprintf("the rollout of %q", write.Key), rollout.Overridden)
 	notes := rolloutMembers(rollout)

@@ -68,7 +68,7 @@ func TestRolloutKeepsTheStableValue(t *testing.T) {
 	t.Parallel()
 	r, c := withCore(t, "gossip_entry", "release")
 	c.applies(toCreate, rolledOut("v1", "0s"))
-	c.applyFails(rolledOut("bad", "0s"), "The rollout was rolled back")
+	c.applyFails(rolledOut("bad", "0s"), "web-1 failed: the output is hidden")
 	c.has(attributes{"value": "v1"})
 	r.has("v1", "v1 v1 bad v1")
 

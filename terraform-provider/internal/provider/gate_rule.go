@@ -31,7 +31,7 @@ func (r gateRule) required(queried int) int {
 // evaluate applies the rule to the responses. It ignores responses of members that were not
 // queried.
 func (r gateRule) evaluate(queried []string, responses map[string][]byte) gateResult {
-	result := gateResult{required: r.required(len(queried)), queried: len(queried), unexpected: map[string]string{}}
+	result := gateResult{required: r.required(len(queried)), queried: len(queried)}
 	for _, node := range slices.Sorted(slices.Values(queried)) {
 		response, ok := responses[node]
 		text := strings.TrimSpace(string(response))
@@ -41,7 +41,7 @@ func (r gateRule) evaluate(queried []string, responses map[string][]byte) gateRe
 		case r.expect.MatchString(text):
 			result.expected = append(result.expected, node)
 		default:
-			result.unexpected[node] = text
+			result.unexpected = append(result.unexpected, node)
 		}
 	}
 	return result
@@ -66,8 +66,7 @@ func (r gateRule) reject(result gateResult, faults map[string]string) gateResult
 	}
 
 	for node, why := range faults {
-		_, responded := result.unexpected[node]
-		counted := responded || result.rejected[node] != "" ||
+		counted := slices.Contains(result.unexpected, node) || result.rejected[node] != "" ||
 			slices.Contains(result.expected, node) || slices.Contains(result.silent, node)
 		if !counted {
 			result.queried++
@@ -76,7 +75,7 @@ func (r gateRule) reject(result gateResult, faults map[string]string) gateResult
 		isNode := func(name string) bool { return name == node }
 		result.expected = slices.DeleteFunc(result.expected, isNode)
 		result.silent = slices.DeleteFunc(result.silent, isNode)
-		delete(result.unexpected, node)
+		result.unexpected = slices.DeleteFunc(result.unexpected, isNode)
 		result.rejected[node] = why
 	}
 
@@ -97,22 +96,18 @@ type gateResult struct {
 	required   int               // number of members that must pass
 	queried    int               // number of all members of the gate
 	expected   []string          // members that responded as expected
-	unexpected map[string]string // other responses, by member
+	unexpected []string          // members with other responses, which may quote a secret
 	silent     []string          // members that did not respond
 	rejected   map[string]string // why other members do not count
 	noQuery    bool              // the gate checks only a service
 	cannotPass bool              // waiting cannot make it pass
-	secret     bool              // responses and the output of checks can quote a write-only payload
 }
 
 func (r gateResult) passed() bool { return len(r.expected) >= r.required }
 
 // String says how many members responded as expected, and lists the others.
 func (r gateResult) String() string {
-	const (
-		maxMembers  = 50  // of each kind
-		maxResponse = 200 // bytes
-	)
+	const maxMembers = 50 // of each kind
 	var b strings.Builder
 	verb := "responded as expected"
 	if r.noQuery || len(r.rejected) > 0 {
@@ -123,19 +118,6 @@ func (r gateResult) String() string {
 		b.WriteString("; no alive member matches the filters")
 	}
 
-	if r.secret {
-		// Name the members, but hide their texts. This changes only the copy r.
-		hidden := map[string]string{}
-		for node := range r.rejected {
-			hidden[node] = "did not pass; " + concealed
-		}
-		for node := range r.unexpected {
-			hidden[node] = "responded differently; " + concealed
-		}
-		r.rejected = hidden
-		r.unexpected = nil
-	}
-
 	for i, line := range faultLines(r.rejected) {
 		if i == maxMembers {
 			fmt.Fprintf(&b, "\n  - %d more did not pass", len(r.rejected)-maxMembers)
@@ -143,16 +125,12 @@ func (r gateResult) String() string {
 		}
 		b.WriteString("\n" + line)
 	}
-	for i, node := range slices.Sorted(maps.Keys(r.unexpected)) {
+	for i, node := range r.unexpected {
 		if i == maxMembers {
 			fmt.Fprintf(&b, "\n  - %d more responded differently", len(r.unexpected)-maxMembers)
 			break
 		}
-		text := r.unexpected[node]
-		if len(text) > maxResponse {
-			text = text[:maxResponse] + "..."
-		}
-		fmt.Fprintf(&b, "\n  - %s: responded %q", node, text)
+		fmt.Fprintf(&b, "\n  - %s: responded differently", node)
 	}
 	for i, node := range r.silent {
 		if i == maxMembers {

@@ -38,7 +38,7 @@ func TestGateEvaluate(t *testing.T) {
 		t.Errorf("1 of 4 passed, want 2 required: %s", result)
 	}
 	const want = `1 of 4 members responded as expected, 2 required
-  - b: responded "disk full"
+  - b: responded differently
   - c: no response
   - d: no response`
 	if got := result.String(); got != want {

@@ -160,7 +160,6 @@ func (g *serviceGate) pollEarlier(ctx context.Context, view membership.View, end
 
 		// Too few members are healthy. A member whose checks became worse during the watch is
 		// broken, and never counts again. Any other member may recover.
-		result.secret = g.secret
 		notBroken := len(names) - len(w.names(isBroken))
 		if notBroken < w.Required {
 			return &earlierError{result: result, final: true}

@@ -28,7 +28,7 @@ func TestGateWithQuery(t *testing.T) {
 	const once = `"query": "deployed", "payload": "v2", "timeout": "1ms"`
 
 	c.applyFails(gateWith(once), `1 of 3 members responded as expected, 3 required
-		- web-2: responded "still v1"
+		- web-2: responded differently
 		- web-3: no response`)
 	if q := agent.Requests().Queries[0]; q.Name != "deployed" || string(q.Payload) != "v2" {
 		t.Errorf("the query is %+v", q)

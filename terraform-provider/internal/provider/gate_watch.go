@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
@@ -131,12 +130,12 @@ func (w *watchedMember) recordVerdict(verdict gate.Verdict, instances []gate.Ins
 	w.excused = verdict.Excused
 	w.standby = hasIgnoredCritical(instances, w.Baseline.Ignore)
 
-	switch {
-	case verdict.Err() != nil:
-		w.fault = verdict.Err().Error()
+	switch failed := cmp.Or(verdict.Worse, verdict.Open); {
+	case failed != nil:
+		w.fault = describeCheck(*failed)
 	case verdict.Critical() != nil:
 		// The check is no worse than before, but nothing shows that the release works there.
-		w.fault = verdict.Critical().Error() + "; it was critical before, too (see ignore_checks)"
+		w.fault = describeCheck(*verdict.Critical()) + "; it was critical before, too (see ignore_checks)"
 	default:
 		w.fault = ""
 	}
@@ -215,7 +214,7 @@ func outOfTraffic(member membership.Member, name string, acceptCritical bool) st
 		state, reason := service.Classify(member.Node, i)
 		accepted := acceptCritical && state == service.StateCritical
 		if !state.Usable() && !accepted {
-			return strings.TrimSuffix(fmt.Sprintf("%s does not serve, because %s: %s", i.ID, reason, i.Output), ": ")
+			return fmt.Sprintf("%s does not serve, because %s", i.ID, reason)
 		}
 		why = ""
 	}

@@ -254,7 +254,6 @@ func (r *entryResource) apply(
 		write:          plan.write(&state),
 		private:        private,
 		diags:          diags,
-		secret:         plan.writeOnly() || state.writeOnly(),
 		timeout:        timeout,
 		waitsForAll:    waitLimit > 0,
 		rolloutTimeout: objectDuration(plan.Timeouts, operationName, defaultRolloutWait),

@@ -184,7 +184,6 @@ func (r *eventResource) Create(ctx context.Context, req resource.CreateRequest, 
 	if known(plan.Gate) {
 		gate = &gateModel{}
 		resp.Diagnostics.Append(plan.Gate.As(ctx, gate, objectOptions)...)
-		gate.secret = !config.PayloadWO.IsNull()
 	}
 	if resp.Diagnostics.HasError() {
 		return
@@ -237,7 +236,7 @@ func (r *eventResource) Create(ctx context.Context, req resource.CreateRequest, 
 		plan.Baseline = health.finish(ctx, approved, &resp.Diagnostics)
 		if err != nil {
 			resp.Diagnostics.AddAttributeError(path.Root("gate"), fmt.Sprintf("The event %q was fired, but the gate failed", event.Name),
-				explain(err)+"\n\nThe next apply fires the event and repeats the query.")
+				explain(err)+"\n\n"+gate.hiddenDetails()+" The next apply fires the event and repeats the query.")
 		}
 	}
 	var diags diag.Diagnostics
