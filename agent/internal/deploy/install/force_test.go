@@ -1,9 +1,11 @@
 package install
 
 import (
+	"cmp"
 	"testing"
 
 	"github.com/gossip/gossip/agent/internal/deploy/bundle"
+	"github.com/gossip/gossip/agent/internal/deploy/install/compose"
 	"github.com/gossip/gossip/agent/internal/deploy/install/protocol"
 )
 
@@ -77,5 +79,49 @@ func TestReportNamesTheGuardsOfFiles(t *testing.T) {
 		must(h.t, err)
 		h.carry(protocol.Order{Purpose: protocol.ForDeploy, Rollout: "b", Force: true}, value)
 		h.want(h.report().Overridden, "compose-name restored-file")
+	})
+}
+
+// The user edits the volume in the host's own Compose file.
+func TestRestartRefusesAnotherVolume(t *testing.T) {
+	t.Parallel()
+	const problem = "the release gives a volume of app another source"
+	for name, tt := range map[string]struct {
+		order            protocol.Order
+		want, overridden string
+	}{
+		"restart":        {protocol.Order{Purpose: protocol.ForRestart}, problem + "*, or use -force", ""},
+		"forced restart": {protocol.Order{Purpose: protocol.ForRestart, Force: true}, "[-force has accepted that " + problem + "*]", "moved-volume"},
+		"undo":           {protocol.Order{Purpose: protocol.ForUndo, Release: "v0"}, "[" + problem + "*]", ""},
+		"catch-up":       {protocol.Order{Release: "v2"}, "[" + problem + "*]", ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withShop(t, func(h *fakeHost) {
+				h.edit("name: web", "name: web\nvolumes: {other: {name: web_other}}")
+				h.edit("app:\n", "app:\n    volumes: [{type: volume, source: other, target: /data}]\n")
+				h.find("app").Mounts = []compose.Attachment{{Type: "volume", Name: "web_data", Destination: "/data", RW: true}}
+				app := h.find("app").ID
+
+				order := tt.order
+				order.Release = cmp.Or(order.Release, "v1")
+				order.Rollout = "a"
+				h.want(h.carry(order, nil), tt.want)
+				h.want(h.report().Overridden, tt.overridden)
+				if name == "restart" {
+					h.want(h.do(protocol.ForRollback, "v1", "a"), "skipped")
+					h.want(h.find("app").ID, app)
+				}
+			})
+		})
+	}
+}
+
+// A database that has kept its volume in a forced deploy blocks no restart.
+func TestRestartAcceptsAKeptVolume(t *testing.T) {
+	t.Parallel()
+	withTrial(t, func(m *modelHost, tr *trial, next testRelease) {
+		next.edit("db", func(s *testService) { s.volume = "other" })
+		m.want(tr.try(protocol.ForDeploy, true, next), "[-force*] [db]")
+		m.want(tr.try(protocol.ForRestart, false, next), "[*] [db]")
 	})
 }

@@ -16,6 +16,10 @@ type policy struct {
 	plan.Policy
 	// reinstalls means that a host which runs the release installs it, too.
 	reinstalls bool
+	// guardsData means that the install refuses a container without its data, although it is no deploy.
+	guardsData bool
+	// hasForce means that the user has accepted what the install would refuse.
+	hasForce bool
 	// restores means that saved settings apply, not what the user has edited since.
 	restores bool
 	// keepsBuilds means that the release gets the images that it had, even if their tag has moved.
@@ -24,8 +28,8 @@ type policy struct {
 	unattended bool
 }
 
-// policyOf returns the rules for the purpose of an order. Only a deploy may refuse: a host that
-// catches up, or returns to an earlier release, must get that release.
+// policyOf returns the rules for the purpose of an order. Only a deploy or a restart may refuse: a
+// host that catches up, or returns to an earlier release, must get that release.
 func policyOf(o protocol.Order) policy {
 	var p policy
 	switch o.Purpose {
@@ -34,7 +38,8 @@ func policyOf(o protocol.Order) policy {
 	case protocol.ForDeploy:
 		p = policy{Policy: plan.Policy{Refuses: !o.Force, Forced: o.Force}}
 	case protocol.ForRestart:
-		p = policy{reinstalls: true}
+		// It applies edits on the host that no deploy has checked.
+		p = policy{reinstalls: true, guardsData: true}
 	case protocol.ForRepair:
 		p = policy{reinstalls: true, restores: true, Policy: plan.Policy{Lenient: true}}
 	case protocol.ForUndo:
@@ -43,6 +48,7 @@ func policyOf(o protocol.Order) policy {
 		p = policy{restores: true, Policy: plan.Policy{Lenient: true, RollsBack: true}}
 	}
 
+	p.hasForce = o.Force
 	catchesUpWithUndo := p.unattended && o.AfterUndo
 	p.keepsBuilds = p.restores || p.Undoes || catchesUpWithUndo
 
@@ -55,25 +61,32 @@ func policyOf(o protocol.Order) policy {
 // returnsToEarlier reports whether the user expects the state of an earlier time.
 func (p policy) returnsToEarlier() bool { return p.Undoes || p.RollsBack }
 
-// refusal returns a RefusedError with all objections, or nil if the install may continue.
+// needsForce reports whether the install continues despite an objection only with -force.
+func (p policy) needsForce(o plan.Objection) bool {
+	return p.Deploys() || p.guardsData && o.Guard == force.MovedVolume
+}
+
+// refusal returns a RefusedError with all objections that need -force, or nil if the install may
+// continue.
 func (p policy) refusal(f *plan.Findings) error {
-	if !p.Refuses || len(f.Objections) == 0 {
-		return nil
-	}
 	var texts []string
 	for _, o := range f.Objections {
-		texts = append(texts, o.Problem+"; "+o.Remedy+", or use -force")
+		if p.needsForce(o) && !p.hasForce {
+			texts = append(texts, o.Problem+"; "+o.Remedy+", or use -force")
+		}
+	}
+	if texts == nil {
+		return nil
 	}
 	return public(protocol.RefusedError(strings.Join(texts, ". Also, ")))
 }
 
 // overridden returns the guards of the objections that the user has accepted with -force.
 func (p policy) overridden(f *plan.Findings) (guards force.Set) {
-	if !p.Forced {
-		return ""
-	}
 	for _, o := range f.Objections {
-		guards = guards.With(o.Guard)
+		if p.needsForce(o) && p.hasForce {
+			guards = guards.With(o.Guard)
+		}
 	}
 	return guards
 }
@@ -81,7 +94,7 @@ func (p policy) overridden(f *plan.Findings) (guards force.Set) {
 // warnings returns the warnings of an install, and the objections despite which it has continued.
 func (p policy) warnings(f *plan.Findings) (list []string) {
 	for _, o := range f.Objections {
-		if p.Forced {
+		if p.needsForce(o) && p.hasForce {
 			o.Problem = "-force has accepted that " + o.Problem
 		}
 		list = append(list, cutMiddle(o.Problem))

@@ -27,6 +27,10 @@ func (p *Plan) checkVolumes(s compose.Service, action Action) {
 			switch {
 			case movesData(s, m) && (in.WithFiles || action.Creates()):
 				isNew := in.addsOrChanges(s) || p.replaced.Has(s.Name) || !works(c)
+				if !in.Deploys() {
+					// A restart must not refuse for a container that stays with its data.
+					isNew = action.Creates()
+				}
 				p.Object(force.MovedVolume, isNew, problem, "keep the source")
 			case action.Creates() && in.tagMovesData(s, m):
 				const isNew = true

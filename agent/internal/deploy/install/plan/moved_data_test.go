@@ -27,7 +27,7 @@ func TestMovedDataStaysInUse(t *testing.T) {
 		p := Decide(input(tt.policy, "db data=large label", tt.wanted))
 		step := p.Step("db")
 		kept := step.Action == Keep && step.Deviation == observe.OtherData
-		if kept != tt.kept || tt.policy.Refuses && (len(p.Objections) > 0) != tt.refused {
+		if kept != tt.kept || tt.policy.Refuses && (len(p.Objections) > 0) != tt.refused || name == "restart" && len(p.Objections) > 0 {
 			t.Errorf("%s: got %+v, %v", name, step, p.Objections)
 		}
 	}
