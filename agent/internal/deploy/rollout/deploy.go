@@ -65,6 +65,7 @@ func (m *Manager) arrange(
 	}
 
 	if emergency && next.Files != stable.Files {
+		plan.RestoresFiles = true
 		plan.Warnings = append(plan.Warnings,
 			"the undo also brings back the files of "+next.String()+", with their passwords")
 	}
