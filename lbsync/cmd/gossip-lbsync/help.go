@@ -41,7 +41,7 @@ var flagHelp = []struct{ name, value, text string }{
 	{"remove", "", "remove what init wrote for the service, or only for its -host or -listen"},
 	{"name", "NAME", "name of the backend or upstream; default: that of the service"},
 	{"restart", "", "allow a restart of HAProxy, which closes the connections of other frontends"},
-	{"take-over", "", "share the port with other sites of nginx, and take all requests for other\nnames than theirs"},
+	{"take-over", "", "share the port with other sites of nginx, and take all requests for other\nnames than theirs; with HAProxy, let -host end routes from tags"},
 	{"unit", "NAME", "systemd service of the load balancer; default haproxy or nginx"},
 	{"pid-file", "FILE", "set up the load balancer that runs with this file, and do not use systemd"},
 	{"dir", "DIR", "directory for new files of the load balancer"},

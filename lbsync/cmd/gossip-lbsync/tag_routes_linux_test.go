@@ -198,8 +198,11 @@ func TestTagRoutesShareThePortWithHosts(t *testing.T) {
 	s.mustRoutes("-domain example.com -cert " + lbtest.Write(t, s.run, "wildcard.pem", wildcard+wildcardKey))
 	s.runDaemon()
 	s.gets("200 thief", clientIP, "https://example.com/x")
-	s.must("web -host after.example.com")
-	s.must("web -host example.com -cert " + lbtest.Write(t, s.run, "apex.pem", apex+apexKey))
+	s.unchanged(exitError, "thief gets the requests for after.example.com/x", s.try("web -host after.example.com"))
+	s.must("web -host after.example.com -take-over")
+	s.unchanged(exitOK, "Nothing to change", s.try("web -host after.example.com"))
+	s.must("web -host unclaimed.example.com")
+	s.must("web -take-over -host example.com -cert " + lbtest.Write(t, s.run, "apex.pem", apex+apexKey))
 	s.unchanged(exitError, "all routes redirect", s.tryRoutes("-domain example.org"))
 	s.mustRoutes("-domain example.org -cert " + s.path("other.pem"))
 	s.add("org", "route=example.org")
@@ -217,6 +220,15 @@ func TestTagRoutesShareThePortWithHosts(t *testing.T) {
 		}
 		conn.Close()
 	}
+
+	lbtest.Eventually(t, func() error {
+		why, err := s.client.Requests(t.Context(), api.RequestsRequest{Service: "thief"})
+		s.check(err)
+		if !slices.Equal(why.Routes, []string{"free.example.com"}) {
+			return fmt.Errorf("gossip why shows the routes %v", why.Routes)
+		}
+		return nil
+	})
 
 	// The computed rule is no use of another backend.
 	s.must("api -remove")

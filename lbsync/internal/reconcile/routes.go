@@ -82,8 +82,10 @@ func (l *Loop) routeStatus() (list []RouteStatus) {
 
 // ownedRoutes returns the routes that lead to a backend, for the agent.
 func (l *Loop) ownedRoutes() (list []api.BalancerRoute) {
+	names := l.seenHostNames()
 	for _, c := range l.cfg.Table.Claims {
-		if l.cfg.Table.Owners[c.Route] == c.Service {
+		host, _, _ := strings.Cut(c.Route, "/")
+		if l.cfg.Table.Owners[c.Route] == c.Service && !slices.Contains(names, host) {
 			list = append(list, api.BalancerRoute{Route: c.Route, Service: c.Service})
 		}
 	}

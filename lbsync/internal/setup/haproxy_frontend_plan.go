@@ -62,6 +62,7 @@ func (h *haproxyPlanner) addFrontend() error {
 			return err
 		}
 	}
+	h.routedHosts = slices.DeleteFunc(slices.Clone(h.Hosts), func(host string) bool { return !old.usesTagsFor(host) })
 	h.front = next.front
 	h.tls = next.tls
 	if next.equal(old.front) && !converts {

@@ -83,6 +83,34 @@ func (f front) hosts() []route {
 	return slices.DeleteFunc(slices.Clone(f.routes), func(r route) bool { return r.domain() != "" })
 }
 
+// usesTagsFor reports whether the requests for a host name follow routes from tags.
+func (f front) usesTagsFor(host string) bool {
+	inDomain := func(r route) bool { return strings.HasSuffix(host, r.domain()) }
+	return f.route(host).host == "" && slices.ContainsFunc(f.domains(), inDomain)
+}
+
+// checkHiddenRoutes returns an error if a new name of -host would take the requests of a route that
+// another service owns. It reads the saved table, because HAProxy also serves that without gossip-lbsync.
+func (r *run) checkHiddenRoutes() error {
+	if r.TakeOver || len(r.routedHosts) == 0 {
+		return nil
+	}
+	cfg, err := record.Expand(r.cfg)
+	if err != nil {
+		return err
+	}
+
+	for _, c := range cfg.Table.Claims {
+		host, _, _ := strings.Cut(c.Route, "/")
+		inUse := cfg.Table.Owners[c.Route] == c.Service
+		if inUse && c.Service != r.Service && slices.Contains(r.routedHosts, host) {
+			return fmt.Errorf("%s gets the requests for %s because of its tag; choose another -host, "+
+				"or use -take-over, which ends all routes of %s", c.Service, c.Route, host)
+		}
+	}
+	return nil
+}
+
 func domainRule(domain string) string { return "acl route_domain var(txn.host) -m end " + domain }
 
 // lookupLines returns the lines that find the route of a request, and redirect it to HTTPS.

@@ -36,7 +36,7 @@ type Request struct {
 	PIDFile  string // of a load balancer that runs without systemd
 	Dir      string // for new files of the load balancer
 	Restart  bool   // HAProxy may be restarted although it has clients
-	TakeOver bool   // nginx may share the port with other sites
+	TakeOver bool   // nginx may share the port with other sites, and Hosts may hide routes from tags
 	DryRun   bool
 	Timeout  time.Duration // of each step that waits
 
@@ -72,8 +72,8 @@ func (r *Request) Check() error {
 			suggest.Command("gossip-lbsync init", r.Kind, "-service web -listen :80"))
 	case r.Restart && r.Kind != config.KindHAProxy:
 		return errors.New("-restart has no effect on nginx")
-	case r.TakeOver && r.Kind != config.KindNginx:
-		return errors.New("-take-over has no effect on haproxy")
+	case r.TakeOver && r.Kind != config.KindNginx && (r.Routes || len(r.Hosts) == 0):
+		return errors.New("-take-over has no effect on haproxy without -host")
 	case r.PIDFile != "" && (r.Unit != "" || r.Restart):
 		return errors.New("-unit and -restart require systemd, which is not used with -pid-file")
 	}

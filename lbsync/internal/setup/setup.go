@@ -173,6 +173,10 @@ func (r *run) makePlan(ctx context.Context) (err error) {
 // service without instances. It also plans the generated file, and decides whether the load
 // balancer must load its files.
 func (r *run) prepare(ctx context.Context) error {
+	if err := r.checkHiddenRoutes(); err != nil {
+		return err
+	}
+
 	portInUse, err := inUse(r.at)
 	if err != nil {
 		return err

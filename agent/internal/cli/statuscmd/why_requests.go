@@ -28,7 +28,7 @@ func explainRequests(ctx context.Context, cl *client.Client, name string) (r req
 
 	// Also a service without instances can own a route, whose clients then get errors.
 	resp, requestsErr := cl.Requests(ctx, api.RequestsRequest{Service: name})
-	r.Warnings = append(r.Warnings, resp.Problems...)
+	r.Warnings = append(r.Warnings, balancerWarnings(resp)...)
 	if len(r.Instances) == 0 || errors.Is(requestsErr, client.ErrUnsupported) {
 		return r, err
 	}
@@ -36,6 +36,16 @@ func explainRequests(ctx context.Context, cl *client.Client, name string) (r req
 		r.Requests = &resp
 	}
 	return r, requestsErr
+}
+
+// balancerWarnings returns the problems of the load balancers. If they name a service that none of
+// them uses, as after a refused route, it says which clients still get its instances.
+func balancerWarnings(resp api.RequestsResponse) []string {
+	if resp.Balanced || len(resp.Problems) == 0 {
+		return resp.Problems
+	}
+	return append(resp.Problems, "no load balancer sends requests to this service; "+
+		"it gets traffic only from clients that look it up, as by DNS")
 }
 
 // text returns the report of the service, followed by the rate and the failures of each instance.

@@ -31,3 +31,20 @@ func TestRequestsInWhy(t *testing.T) {
 		}
 	}
 }
+
+func TestWhySaysThatNoBalancerUsesAService(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		requests api.RequestsResponse
+		says     bool
+	}{
+		"its only route is refused": {api.RequestsResponse{Problems: []string{"refused"}}, true},
+		"it has another route":      {api.RequestsResponse{Problems: []string{"refused"}, Balanced: true}, false},
+		"it asks for none":          {api.RequestsResponse{}, false},
+	} {
+		got := strings.Join(balancerWarnings(c.requests), "\n")
+		if strings.Contains(got, "no load balancer sends") != c.says {
+			t.Errorf("%s: got %q", name, got)
+		}
+	}
+}
