@@ -5,6 +5,7 @@ import (
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/x/gate"
+	"github.com/gossip/gossip/agent/x/suggest"
 )
 
 // A handler can print any part of its payload or value in any encoding, and so can the page or script
@@ -13,8 +14,7 @@ import (
 
 const concealed = "the output is hidden, because it may quote a secret"
 
-// concealRollout replaces each text in which the agent can quote a handler or a check. Warnings
-// have no such output.
+// concealRollout replaces each text in which the agent can quote a handler or a check.
 func concealRollout(r *api.Rollout) {
 	reason := concealed
 	for i := range r.Members {
@@ -28,8 +28,14 @@ func concealRollout(r *api.Rollout) {
 		}
 	}
 
-	if r.Reason != "" && mayQuoteOutput(*r) {
-		r.Reason = reason
+	if r.Reason == "" || !mayQuoteOutput(*r) {
+		return
+	}
+	r.Reason = reason
+
+	// In a rollback, an agent of 0.10.0 can quote a check in a warning.
+	if len(r.Warnings) > 0 {
+		r.Warnings = []string{"warnings are hidden after a failure; run `" + suggest.Command("gossip rollout status", r.Key) + "`"}
 	}
 }
 
