@@ -211,7 +211,7 @@ func (m *Mirror) outage(was client.View) (again time.Time) {
 	m.ready.Store(false)
 	if !m.limitLogged {
 		m.limitLogged = true
-		m.log.Error("the agent could not be reached for too long; DNS answers SERVFAIL until it is",
+		m.log.Error("the agent could not be reached for too long; DNS answers SERVFAIL until it responds",
 			"error", explainAuthError(m.source.Err), "limit", m.cfg.StaleLimit)
 	}
 	return time.Time{}
