@@ -187,7 +187,7 @@ func TestDefaultDataDirThatCannotBeCreated(t *testing.T) { // not parallel: it s
 			"doctor":      fmt.Sprint(report, doctorErr),
 			"maintenance": c.ServiceMaintenance(ctx, api.ServiceMaintenanceRequest{On: true}),
 		} {
-			if strings.Contains(fmt.Sprint(got), "data_dir: unusable folder") != reported {
+			if strings.Contains(fmt.Sprint(got), "data_dir: unusable directory") != reported {
 				t.Errorf("data_dir %q, %s: got %v", dir, what, got)
 			}
 		}

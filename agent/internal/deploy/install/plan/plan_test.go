@@ -120,7 +120,7 @@ func TestDecide(t *testing.T) {
 		{catchUp, "db data=a", "db data=b label", "replace objects", ""},
 		{deploy, "db data=a", "db data=b changed", "keep objects", "keep"},
 		{Policy{RollsBack: true}, "app released data=b", "app released data=a", "replace", ""},
-		{catchUp, "db data=a", "db data=b changed, copy data=a", "keep skip objects", "keep create"},
+		{catchUp, "db data=a", "db data=b changed, copy data=a", "keep skip objects warns", "keep create"},
 
 		{deploy, "db, init stopped", "db awaits=init, init", "keep start", ""},
 		{deploy, "db, init stopped", "db awaits=init, init changed", "keep replace strictly", "keep start"},
