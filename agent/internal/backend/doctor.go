@@ -208,6 +208,7 @@ func (b *Backend) examineSelf(ctx context.Context, snap *view.Snapshot) doctor.L
 			local.Host.SkippedChecks++
 		}
 	}
+	local.Host.NoDefaultDir = b.cfg.NoDefaultDir
 	if b.cfg.Folders != nil {
 		local.Host.Folder, local.Host.UnusedFolders = b.cfg.Folders()
 		local.Host.Damaged = atomicfile.Damaged(local.Host.Folder)

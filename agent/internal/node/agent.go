@@ -89,10 +89,11 @@ type Agent struct {
 	dns            *dnsbridge.Bridge // nil if off
 	syslog         *syslog.Feed      // nil if off
 
-	dataDir    string       // this agent's directory; "" if off
-	dataDirErr error        // why the directory is off although data_dir is set
-	folder     *nodedir.Dir // nil if off
-	joined     int          // members contacted by start_join
+	dataDir      string       // this agent's directory; "" if off
+	dataDirErr   error        // why the directory is off although data_dir is set
+	noDefaultDir error        // why the default directory cannot be created, if data_dir is not set
+	folder       *nodedir.Dir // nil if off
+	joined       int          // members contacted by start_join
 
 	host host.Host
 

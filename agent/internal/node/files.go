@@ -88,9 +88,16 @@ func (a *Agent) openDataDir() error {
 			"set data_dir to a directory that it can write to",
 			"data_dir", a.cfg.DataDir, "err", err)
 
-		// With dataDirErr set, clients get an error for each change that a restart would lose.
-		a.dataDirErr = fmt.Errorf("data_dir: %w; repair or change it, or set it to \"\" to save nothing, "+
-			"and restart the agent", err)
+		// With dataDirErr set, clients get an error for each change that a restart would lose. The
+		// exception: the user has not chosen a data_dir, and the default directory does not exist.
+		// That is usual for a user without a home, whose programs must still register their services.
+		_, statErr := os.Stat(a.cfg.DataDir)
+		defaultIsMissing := statErr != nil && !a.cfg.DataDirSet && a.cfg.DataDir == config.DefaultDataDir()
+		if defaultIsMissing {
+			a.noDefaultDir = err
+		} else {
+			a.dataDirErr = fmt.Errorf("data_dir: %w; repair or change it, and restart the agent", err)
+		}
 		return nil
 	case err != nil:
 		return fmt.Errorf("data_dir: %w", err)
@@ -100,21 +107,6 @@ func (a *Agent) openDataDir() error {
 	a.dataDir = a.cfg.NodeDir()
 	a.folder = dir
 	return nil
-}
-
-// unsavedTagsErr returns dataDirErr for changes of tags, or nil if the user has not chosen a data_dir
-// and the default one does not exist. Serf's settings have no data_dir, and its clients expect that
-// tags change without being saved.
-func (a *Agent) unsavedTagsErr() error {
-	if a.dataDirErr == nil {
-		return nil
-	}
-	_, statErr := os.Stat(a.cfg.DataDir)
-	defaultIsMissing := statErr != nil && !a.cfg.DataDirSet && a.cfg.DataDir == config.DefaultDataDir()
-	if defaultIsMissing {
-		return nil
-	}
-	return a.dataDirErr
 }
 
 // concealOutput keeps the output of handlers and checks out of a log that all users can read.

@@ -16,6 +16,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/node"
 	"github.com/gossip/gossip/agent/internal/node/nodetest"
 	"github.com/gossip/gossip/agent/internal/simulation/harness"
+	"github.com/gossip/gossip/agent/internal/system/codes"
 	"github.com/gossip/gossip/agent/internal/system/wine"
 )
 
@@ -168,7 +169,7 @@ func TestDataDirThatCannotBeUsed(t *testing.T) {
 	}
 }
 
-// A user who has set no data_dir also learns that changes are not saved. Only tags change as in Serf.
+// The programs of a user without a home must still register their services. The status has the warning.
 func TestDefaultDataDirThatCannotBeCreated(t *testing.T) { // not parallel: it sets variables
 	file := filepath.Join(t.TempDir(), "file")
 	if err := os.WriteFile(file, nil, 0o600); err != nil {
@@ -181,18 +182,15 @@ func TestDefaultDataDirThatCannotBeCreated(t *testing.T) { // not parallel: it s
 		a := nodetest.Start(t, "a", func(cfg *agent.Config) { cfg.DataDir = dir })
 		c, ctx := nodetest.Dial(t, a), t.Context()
 		written, err := c.KVWrite(ctx, api.KVWrite{Key: "k"})
-		report, doctorErr := c.Doctor(ctx, api.DoctorRequest{})
-		for what, got := range map[string]any{
-			"entry":       fmt.Sprint(written.Unsaved, err),
-			"doctor":      fmt.Sprint(report, doctorErr),
-			"maintenance": c.ServiceMaintenance(ctx, api.ServiceMaintenanceRequest{On: true}),
-		} {
-			if strings.Contains(fmt.Sprint(got), "data_dir: unusable directory") != reported {
-				t.Errorf("data_dir %q, %s: got %v", dir, what, got)
-			}
+		err = errors.Join(err, c.ServiceMaintenance(ctx, api.ServiceMaintenanceRequest{On: true}),
+			c.UpdateTags(ctx, map[string]string{"a": "b"}, nil))
+		if err != nil || written.Unsaved != "" {
+			t.Errorf("data_dir %q: got %v, %q", dir, err, written.Unsaved)
 		}
-		if err := c.UpdateTags(ctx, map[string]string{"a": "b"}, nil); err != nil {
-			t.Errorf("data_dir %q, tag: %v", dir, err)
+
+		report, err := c.Doctor(ctx, api.DoctorRequest{})
+		if err != nil || strings.Contains(fmt.Sprintf("%+v", report), "Code:"+codes.DataUnsaved) != reported {
+			t.Errorf("data_dir %q: got %+v, %v", dir, report, err)
 		}
 		nodetest.Stop(t, a)
 	}

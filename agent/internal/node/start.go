@@ -227,7 +227,7 @@ func (a *Agent) openCluster() error {
 		cluster.Place{
 			Addrs:       a.addrs,
 			Dir:         a.dataDir,
-			Unusable:    a.unsavedTagsErr(),
+			Unusable:    a.dataDirErr,
 			FormerNames: a.formerNames(),
 			Transport:   a.host.Transport,
 			DNS:         a.host.DNS,
@@ -274,6 +274,7 @@ func (a *Agent) openBackend() {
 		Sites:         a.sites,
 		Gateway:       a.gateway,
 		Folders:       a.folders,
+		NoDefaultDir:  a.noDefaultDir,
 		Hang:          a.watchdog.Err,
 	})
 

@@ -21,6 +21,7 @@ type Host struct {
 	LostAddress   netip.Addr // bound or announced, and no longer on an interface
 	Folder        string     // of this agent in data_dir
 	UnusedFolders []string   // of other node names
+	NoDefaultDir  error      // why the default data_dir cannot be created, if none is set
 	Damaged       []string   // names of files in Folder that were set aside
 	Crashed       time.Time  // when the agent crashed or hung within the last day; else zero
 
@@ -41,6 +42,16 @@ func (h Host) examine() (found []api.Finding) {
 				"which keep their last status", h.SkippedChecks),
 			Remedy: "look into the log for the reason; " +
 				"raise the agent's limit (LimitNOFILE, TasksMax, MemoryMax), or end what uses it up",
+		})
+	}
+
+	if h.NoDefaultDir != nil {
+		found = append(found, api.Finding{
+			Check:  checkData,
+			Level:  api.LevelWarn,
+			Code:   codes.DataUnsaved,
+			Text:   "this agent saves nothing, and forgets its cluster, services and entries at a restart: " + h.NoDefaultDir.Error(),
+			Remedy: `set data_dir to a directory that the agent can write to, or to "" if it should save nothing`,
 		})
 	}
 

@@ -78,6 +78,7 @@ const (
 	FileDamaged       = "file-damaged"
 	AgentCrashed      = "agent-crashed"
 	DataUnused        = "data-unused"
+	DataUnsaved       = "data-unsaved"
 	RestartNeeded     = "restart-needed"
 	PortTaken         = "port-taken"
 	KeyringFile       = "keyring-file"

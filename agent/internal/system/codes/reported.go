@@ -18,8 +18,8 @@ var InStatus = append([]string{
 	TCPFailing, AddressShared, AddressUnreachable, AddressLost, AddressFamilies, ARPTable,
 
 	NotReady, Overloaded, EventsDropped, ChecksSkipped, DiskSlow, FileDamaged, AgentCrashed,
-	DataUnused, RestartNeeded, KeyringFile, OpenAccess, OpenRPC, CredentialFile, CredentialExpires,
-	PortTaken,
+	DataUnused, DataUnsaved, RestartNeeded, KeyringFile, OpenAccess, OpenRPC, CredentialFile,
+	CredentialExpires, PortTaken,
 
 	Unfounded, StoreConflict, TwoStores, EntriesDiffer, EntriesUnsaved, StoreProblem, StoreFrozen,
 	HandlerFailing, EventsBlocked,
