@@ -32,7 +32,7 @@ func (v decision) releasable() bool {
 
 // applyGuard decides which servers may have traffic. It first applies all guards. If an operator's
 // ack or apply_after allows some of the removals that they hold, it decides again with these
-// allowed. An operator's hold stops all removals, except that of a replaced primary.
+// allowed. An operator's hold stops all removals.
 func (s *service) applyGuard(
 	at time.Time, view View, want desired.Result, route route, over Overrides, facts Facts,
 ) decision {
@@ -56,7 +56,7 @@ func (s *service) applyGuard(
 
 	result := decision{Decision: decide(in.request, nil), size: in.size, standby: in.standby}
 	if over.Hold != "" {
-		return result.hold(over.Hold, s.roles)
+		return result.hold(over.Hold)
 	}
 
 	s.trackHeld(at, result.Held)
@@ -205,15 +205,9 @@ func (s *service) trackHeld(at time.Time, held []guard.Held) {
 	s.heldSince = since
 }
 
-// hold holds all removals, except that of a replaced primary. A hold does not keep its successor out,
-// so both would get writes.
-func (v decision) hold(why string, roles Roles) decision {
-	var replaced []string
+// hold holds all removals.
+func (v decision) hold(why string) decision {
 	for _, name := range v.Removed {
-		if roles.fences(name) {
-			replaced = append(replaced, name)
-			continue
-		}
 		v.Held = append(v.Held, guard.Held{Name: name, Reason: why, Rule: guard.RuleOperator})
 		v.Apply = append(v.Apply, name)
 	}
@@ -222,7 +216,7 @@ func (v decision) hold(why string, roles Roles) decision {
 	if len(v.Held) > 0 {
 		v.Reason = why
 	}
-	v.Removed = replaced
+	v.Removed = nil
 	v.Failed = 0
 	return v
 }

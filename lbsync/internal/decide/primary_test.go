@@ -208,33 +208,17 @@ func TestGuardsAndTheOldPrimary(t *testing.T) {
 	})
 }
 
-func TestHoldKeepsAllButAReplacedPrimary(t *testing.T) {
+// The sessions of a server that an operator holds stay open.
+func TestHoldDelaysTheFence(t *testing.T) {
 	t.Parallel()
-	for name, c := range map[string]struct{ history, ready, fenced string }{ // the hold begins with the second step
-		"a failover":           {"pc cp", "b", "a"},
-		"demoted first":        {"pc cc cp", "b", "a"},
-		"its host fails":       {"pc fp", "b", "a"},
-		"the successor fails":  {"pc cp cc", "b", "a"},
-		"a switch back":        {"pc cp pc", "a", "b"},
-		"the check is wrong":   {"pc cc cc cc", "a", ""},
-		"one of equal servers": {"pp cp cp cp", "ab", ""},
-	} {
-		d := decide.New(database(), nil)
-		for n, states := range strings.Fields(c.history) {
-			view := decide.View{Members: databases(states)}
-			if n > 0 {
-				holdService(&view, nil)
-			}
-			d.Step(start.Add(time.Duration(n)*20*time.Second), view, true)
-		}
+	d := decide.New(database(), nil)
+	d.Step(start, decide.View{Members: databases("pc")}, true)
+	view := decide.View{Members: databases("cp")}
+	holdService(&view, nil)
 
-		ready := ""
-		for _, srv := range d.Status("web").Service.Ready() {
-			ready += srv.Name
-		}
-		if fenced := fencedOf(d); ready != c.ready || fenced != c.fenced {
-			t.Errorf("%s: %q serve and %q are fenced, want %q and %q", name, ready, fenced, c.ready, c.fenced)
-		}
+	st, _ := d.Step(start, view, true)
+	if got := st[0].Service; set(got) != "a b" || len(got.Fenced) > 0 {
+		t.Errorf("got %q, and %v fenced", set(got), got.Fenced)
 	}
 }
 

@@ -37,7 +37,6 @@ func (r *replacement) underway() *observe.Underway {
 
 	if len(u.Migrations) > 0 {
 		u.Leaving = r.leaving(u.Migrations)
-		u.Outage = r.order.change == nil // Compose then stops the old containers first
 	}
 
 	if len(u.Expected().Services) == 0 {
@@ -57,19 +56,19 @@ func (r *replacement) leaving(migrations []string) []string {
 	return without(names, migrations)
 }
 
-// migrations returns the one-shots that other services await.
+// migrations returns the one-shots that run while the old containers still do.
 func (r *replacement) migrations() compose.Services {
 	return r.active.Where(func(s compose.Service) bool {
-		return r.active.Await(s.Name, compose.WhenCompleted)
+		return r.order.change != nil && r.active.Await(s.Name, compose.WhenCompleted)
 	})
 }
 
 // awaitMigrations waits for the migrations of an earlier try, which a resumed deploy would
-// otherwise replace. A rollback does not wait, nor does a release without files, which never pauses.
+// otherwise replace. A rollback does not wait.
 func (r *replacement) awaitMigrations(ctx context.Context) error {
 	works := func(c compose.Container) bool { return c.Runs() && !c.Failed() && c.RestartCount == 0 }
 	running := createdBy(r.before, r.order.Rollout, *r.state).Of(r.migrations().Names()...).Where(works)
-	if !r.order.canBeRolledBack() || r.order.change == nil || len(running) == 0 {
+	if !r.order.canBeRolledBack() || len(running) == 0 {
 		return nil
 	}
 	_, err := r.awaitNone(ctx, r.active.Named(running.Services()...), works)

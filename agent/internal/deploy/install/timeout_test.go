@@ -2,7 +2,6 @@ package install
 
 import (
 	"context"
-	"errors"
 	"testing"
 	"time"
 
@@ -23,7 +22,7 @@ func TestMigrationOutlivesItsInstall(t *testing.T) {
 					migration = h.find("migrate").ID
 				}
 				h.want(h.find(app).Runs() && h.find("migrate").ID == migration, "true")
-				h.want(h.report().Wait, "{migration the one-shot migrate still runs false}")
+				h.want(h.report().Wait, "{migration the one-shot migrate still runs}")
 			}
 			h.when("", nil)
 			if next == protocol.ForRollback {
@@ -36,23 +35,6 @@ func TestMigrationOutlivesItsInstall(t *testing.T) {
 			h.want(h.report().Wait.Code, "")
 		})
 	}
-}
-
-func TestMigrationWithoutFilesIsReported(t *testing.T) {
-	withShop(t, func(h *fakeHost) {
-		var wait protocol.Wait
-		h.onRun = func(_ context.Context, c Command) error {
-			if c.Args[1] != "compose" {
-				return nil
-			}
-			exit(h.find("app"), 137)
-			keepRunning(h.find("migrate"))
-			wait = h.report().Wait
-			return errors.New("killed")
-		}
-		h.do(protocol.ForRestart, "v1", "a")
-		h.want(wait, "{migration *app is stopped, and the one-shot migrate still runs true}")
-	})
 }
 
 func TestGracePeriodIsReportedUntilItEnds(t *testing.T) {

@@ -65,7 +65,6 @@ func (m *Manager) arrange(
 	}
 
 	if emergency && next.Files != stable.Files {
-		plan.RestoresFiles = true
 		plan.Warnings = append(plan.Warnings,
 			"the undo also brings back the files of "+next.String()+", with their passwords")
 	}

@@ -86,8 +86,7 @@ func (w *member) afterInstallTime(left time.Duration, expire func()) (stop func(
 }
 
 // apply waits for the handlers of the candidate, and stops them when the time left has passed. If a
-// migration still runs then, the outcome pauses the rollout, because a rollback would stop it. But if
-// the application is stopped meanwhile, only the rollback ends that outage.
+// migration still runs then, the outcome pauses the rollout, because a rollback would stop it.
 func (w *member) apply(phase context.Context, left time.Duration) (o outcome) {
 	ctx, cancel := context.WithCancel(phase)
 	defer cancel()
@@ -103,7 +102,7 @@ func (w *member) apply(phase context.Context, left time.Duration) (o outcome) {
 	w.killCandidate(errOverdue)
 	wait, _ := w.installWait()
 	switch {
-	case wait.Code == protocol.WaitMigration && !wait.Outage && w.stillMigrates(phase):
+	case wait.Code == protocol.WaitMigration && w.stillMigrates(phase):
 		o.err = errors.New(wait.Text + " after " + w.plan.Timeout().String())
 		o.Hold = decide.HoldMigration
 	case wait.Text != "":

@@ -16,10 +16,8 @@ const killTime = 15 * time.Second
 type Underway struct {
 	Project string    `json:"project"`
 	Began   time.Time `json:"began"`
-	// Migrations are the one-shots that other services await. They run before the old containers stop,
-	// unless Outage is set.
+	// Migrations are the one-shots that run before the old containers stop.
 	Migrations []string `json:"migrations,omitempty"`
-	Outage     bool     `json:"outage,omitempty"`
 	// Leaving have old containers that the install ends. Those of a removed or renamed service, and
 	// of the dependencies of a migration, end before the migration.
 	Leaving []string `json:"leaving,omitempty"`
@@ -60,7 +58,7 @@ func (p *Progress) Wait(f Facts, now time.Time) protocol.Wait {
 			if i.Restarts > 0 || i.Phase == Restarting { // a migration that keeps failing is no reason to wait
 				return protocol.Wait{}
 			}
-			return protocol.Wait{Code: protocol.WaitMigration, Text: p.migrationText(i.Part, f), Outage: p.Outage}
+			return protocol.Wait{Code: protocol.WaitMigration, Text: p.migrationText(i.Part, f)}
 		case i.Created.Before(p.Began): // a container from before the install
 			if slices.Contains(p.Graceful, i.Part) {
 				old = i.Part

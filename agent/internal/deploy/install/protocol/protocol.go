@@ -107,13 +107,11 @@ type Report struct {
 type Wait struct {
 	Code string `json:"code"`
 	Text string `json:"text"` // a clause
-	// Outage means that the application is stopped during a migration, as in a release without files.
-	Outage bool `json:"outage,omitempty"`
 }
 
 // The values of Wait.Code. They are also those of api.RolloutMember.Code.
 const (
-	WaitMigration = "migration"  // a one-shot runs; see Wait.Outage
+	WaitMigration = "migration"  // a one-shot runs, and so do the old containers
 	WaitGrace     = "stop-grace" // an old container finishes its work
 	WaitStart     = "starting"   // a new container has not passed its HEALTHCHECK
 )

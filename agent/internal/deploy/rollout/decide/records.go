@@ -63,9 +63,6 @@ type Plan struct {
 	StableFlags uint64 `json:"stable_flags,omitempty"`
 	Caller      string `json:"caller,omitempty"` // see api.Rollout.StartedBy
 
-	// RestoresFiles means that an undo brings back other files than the stable ones.
-	RestoresFiles bool `json:"restores_files,omitempty"`
-
 	// Requests are the responses just before the start. They lack those of the Outliers, which
 	// failed most requests while the other members worked. So one broken host excuses no release on
 	// the others. The only host of a service has nothing else to compare with.

@@ -35,10 +35,8 @@ const (
 )
 
 // SmokeTestsByDefault reports whether hosts without paths run the default smoke test. An undo is
-// for emergencies, so it runs that test only if it restores files: their passwords may be locked.
-func (p *Plan) SmokeTestsByDefault() bool {
-	return p.SmokeTests() && (p.Kind() != kind.Undo || p.RestoresFiles)
-}
+// for emergencies, so only paths that the user has chosen can stop it.
+func (p *Plan) SmokeTestsByDefault() bool { return p.SmokeTests() && p.Kind() != kind.Undo }
 
 // SmokeResult is the answer to one path of a smoke test.
 type SmokeResult struct {

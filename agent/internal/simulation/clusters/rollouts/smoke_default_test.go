@@ -75,7 +75,7 @@ func TestDefaultSmokeTestSparesASlowPage(t *testing.T) {
 	})
 }
 
-func TestDefaultSmokeTestStopsNoUndoOfATag(t *testing.T) {
+func TestDefaultSmokeTestStopsNoUndo(t *testing.T) {
 	withDefaultSmoke(t, func(t *testing.T, s *site) {
 		s.job(1, "v2").succeeds()
 		s.answers("v1", http.StatusInternalServerError)
@@ -86,34 +86,4 @@ func TestDefaultSmokeTestStopsNoUndoOfATag(t *testing.T) {
 		}
 		s.ran("v2,v1", "v2,v1")
 	})
-}
-
-func TestDefaultSmokeTestInAnUndoWithOtherFiles(t *testing.T) {
-	for name, c := range map[string]struct {
-		files  string // of v3
-		outage bool   // the page fails with each release
-		stops  bool
-	}{
-		"a locked password": {files: "password=2", stops: true},
-		"the same files":    {files: "password=1"},
-		"an outage":         {files: "password=2", outage: true},
-	} {
-		t.Run(name, func(t *testing.T) {
-			withDefaultSmoke(t, func(_ *testing.T, s *site) {
-				key := s.newKey(0, 1)
-				s.job(1, "v2", s.files(key, "password=1")).succeeds()
-				s.job(1, "v3", s.files(key, c.files)).succeeds()
-				s.answersIf(http.StatusInternalServerError, func(host *server) bool { return c.outage || host.release == "v2" })
-
-				if c.stops {
-					s.job(1, "", undoing).fails("the smoke test of / gets 500")
-					s.endsWith("v3")
-					s.job(1, "", undoing, forcing).succeeds()
-				} else {
-					s.job(1, "", undoing).succeeds()
-				}
-				s.endsWith("v2")
-			})
-		})
-	}
 }

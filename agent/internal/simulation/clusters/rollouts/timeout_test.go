@@ -64,35 +64,6 @@ func TestMigrationBeyondTheTimeoutPauses(t *testing.T) {
 	}
 }
 
-// Without files, the application is stopped during the migration.
-func TestMigrationWithAnOutage(t *testing.T) {
-	migrates := func(f *fleet, length time.Duration) *job {
-		f.key = api.DeployKey("web")
-		f.change(0, func(s *server) {
-			s.root.wait = protocol.Wait{Code: protocol.WaitMigration, Text: "it migrates", Outage: true}
-			s.slow = length
-		})
-		first := f.job(1, "v2")
-		f.await(1, func(r api.Rollout) bool { return member(r, 0).Code == protocol.WaitMigration })
-		f.change(0, func(s *server) { s.slow = 0 })
-		return first
-	}
-
-	t.Run("a newer deploy waits", func(t *testing.T) {
-		withInstallers(t, 2, func(_ *testing.T, f *fleet) {
-			first := migrates(f, 15*time.Second)
-			f.job(1, "v3", withTimeout(5)).fails("still runs a migration")
-			f.waitIn(0, "", 0)
-			first.succeeds()
-		})
-	})
-	t.Run("the timeout rolls back", func(t *testing.T) {
-		withInstallers(t, 2, func(_ *testing.T, f *fleet) {
-			migrates(f, 25*time.Second).fails("web keeps v1")
-		})
-	})
-}
-
 func TestStartIsNoAlarm(t *testing.T) {
 	withInstallers(t, 2, func(t *testing.T, f *fleet) {
 		f.key = api.DeployKey("web")
