@@ -1,8 +1,6 @@
 package provider
 
 import (
-	"strings"
-
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/x/gate"
 	"github.com/gossip/gossip/agent/x/suggest"
@@ -16,22 +14,21 @@ const concealed = "the output is hidden, because it may quote a secret"
 
 // concealRollout replaces each text in which the agent can quote a handler or a check.
 func concealRollout(r *api.Rollout) {
-	reason := concealed
+	var failed []string
 	for i := range r.Members {
-		m := &r.Members[i]
-		if m.Error == "" {
-			continue
-		}
-		m.Error = concealed
-		if failed := m.Name + " failed: "; strings.HasPrefix(r.Reason, failed) {
-			reason = failed + concealed
+		if m := &r.Members[i]; m.Error != "" {
+			m.Error = concealed
+			failed = append(failed, m.Name)
 		}
 	}
 
 	if r.Reason == "" || !mayQuoteOutput(*r) {
 		return
 	}
-	r.Reason = reason
+	r.Reason = concealed
+	if len(failed) > 0 {
+		r.Reason = firstNames(failed) + " failed: " + concealed
+	}
 
 	// In a rollback, an agent of 0.10.0 can quote a check in a warning.
 	if len(r.Warnings) > 0 {
