@@ -520,3 +520,15 @@ func TestSimultaneousFirstClaims(t *testing.T) {
 		return nil
 	})
 }
+
+func TestTagRoutesWithACertificateForOneName(t *testing.T) {
+	t.Parallel()
+	s := newRouteSite(t)
+	cert, key := s.certificate("example.com")
+	r := s.tryRoutes("-domain example.com -cert " + lbtest.Write(t, s.run, "one.pem", cert+key))()
+	for _, want := range []string{"serves routes at https://example.com", "such as route=example.com/api."} {
+		if r.code != exitOK || !strings.Contains(r.stdout, want) {
+			t.Errorf("got %d, %s, want %q", r.code, r.stdout[max(0, len(r.stdout)-300):]+r.stderr, want)
+		}
+	}
+}

@@ -32,10 +32,11 @@ func (r *run) awaitServing(ctx context.Context) error {
 	}
 	for _, host := range r.Hosts {
 		url, _ := r.url(host)
-		r.say("%s serves %s at %s.", r.Kind, r.Service, url)
+		r.say("%s serves %s at %s.", r.Kind, r.Service, strings.Replace(url, host, r.certifiedPart(host), 1))
 	}
 	if r.Routes {
-		r.say("A service gets a route with a tag such as route=shop.%s/api.", r.Domains[0])
+		example := strings.Replace(r.certifiedPart(domainPrefix+r.Domains[0]), "*", "shop", 1)
+		r.say("A service gets a route with a tag such as route=%s/api.", example)
 	}
 	if !hasAddress(r.at.Addr()) {
 		r.say("This host does not have %s now, so init has tested only the listener and the servers.", r.at.Addr())

@@ -232,6 +232,15 @@ func covers(cert *x509.Certificate, host string) bool {
 	return cert.VerifyHostname(host) == nil || cert.VerifyHostname(strings.TrimPrefix(host, domainPrefix)) == nil
 }
 
+// certifiedPart returns DOMAIN for *.DOMAIN if the certificate is not valid for the names below it.
+// Otherwise it returns the host name.
+func (r *run) certifiedPart(host string) string {
+	if r.chain != nil && r.chain[0].VerifyHostname(host) != nil {
+		return strings.TrimPrefix(host, domainPrefix)
+	}
+	return host
+}
+
 // noteUncovered names the hosts of routes for which clients will refuse the certificate.
 func (r *run) noteUncovered() {
 	for _, domain := range r.Domains {
