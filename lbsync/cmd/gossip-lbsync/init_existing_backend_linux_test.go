@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -12,7 +13,7 @@ import (
 	"github.com/gossip/gossip/lbsync/internal/lbtest"
 )
 
-// TestReplaceExistingBackend follows existing-backend.md under requests, of which none may fail.
+// TestReplaceExistingBackend follows load-balancers.md under requests, of which none may fail.
 // HAProxy reads a directory, as on RHEL. TestInitRestartsHAProxy has the restart that Debian needs.
 func TestReplaceExistingBackend(t *testing.T) {
 	t.Parallel()
@@ -78,4 +79,26 @@ func TestReplaceExistingBackend(t *testing.T) {
 	if err := load.Stop(); err != nil || load.OK.Load() == 0 {
 		t.Errorf("%d requests failed, and %d succeeded: %v", load.Failed.Load(), load.OK.Load(), err)
 	}
+}
+
+// TestRoutesBehindAnExistingFrontend follows "Keep your frontend" in routes.md.
+func TestRoutesBehindAnExistingFrontend(t *testing.T) {
+	t.Parallel()
+	s := newRouteSite(t)
+	s.add("shop", "route=shop.example.com")
+	_, section, _ := strings.Cut(readPage(t, "reference/lbsync/routes.md"), "## Keep your frontend")
+	section = strings.ReplaceAll(section, "127.0.0.1:8001", s.plain)
+	blocks := regexp.MustCompile("(?ms)^```\\w+\n(.*?)^```").FindAllStringSubmatch(section, 2)
+	s.mustRoutes(strings.TrimPrefix(blocks[0][1], "sudo gossip-lbsync init haproxy -routes"))
+	s.runDaemon()
+
+	own := lbtest.FreeAddr(t, "127.0.0.1")
+	lbtest.Write(t, s.etc, "haproxy.cfg", s.read(filepath.Join(s.etc, "haproxy.cfg"))+
+		"\nfrontend www\n    mode http\n    bind "+own+"\n    default_backend to-routes\n"+blocks[1][1])
+	master, err := strconv.Atoi(strings.TrimSpace(s.read(s.path("pid"))))
+	s.check(err)
+	s.check(syscall.Kill(master, syscall.SIGUSR2)) // as "systemctl reload haproxy" does
+
+	s.plain = own
+	s.routes("shop.example.com/", "shop", "other.example.com/", "404")
 }
