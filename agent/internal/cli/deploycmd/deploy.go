@@ -59,7 +59,7 @@ A token for the deploys of one service:
 			fs.Lookup("timeout").Usage = "`TIME`: maximum time for the handlers and checks of one member, " +
 				"and to wait for a start (default 2m)"
 			fs.Lookup("max-errors").Usage = "`N%`: maximum share of failed requests; " +
-				"100% accepts all; other values fail unless HAProxy counts requests (default 5% where it does)"
+				"below 100%, HAProxy must count them (default 5% where it does)"
 
 			req := client.DeployRequest{SudoUser: c.Getenv("SUDO_USER")}
 			fs.BoolVar(&options.Force, "force", false, "override the guards that protect traffic and data, and name those that applied")
