@@ -210,6 +210,14 @@ func (e *example) failing(ctx context.Context) error {
 		return fmt.Errorf("a deploy that failed on web-2 ended with exit code %d: %s%s", r.Code, r.Stdout, r.Stderr)
 	}
 	e.Say("%s", strings.TrimSpace(r.Stderr))
+
+	// Terraform's error omits the output of the handler.
+	e.Say("\n$ gossip rollout status release/web")
+	r, err = e.Run(ctx, nil, e.Program("gossip"), "rollout", "status", "-rpc-addr="+e.hosts["web-1"].RPC, "release/web")
+	if err != nil {
+		return err
+	}
+	e.Say("%s", strings.TrimSpace(r.Stdout+r.Stderr))
 	return e.waitForRelease(ctx, "v2")
 }
 
