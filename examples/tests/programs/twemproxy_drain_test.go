@@ -6,6 +6,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
+	"net"
 	"os"
 	"os/exec"
 	"regexp"
@@ -118,13 +120,26 @@ func (r *redisRing) configure(settings string) {
 	must(r.stage.Write("lbsync.hcl", fmt.Sprintf(redisRingConfig, r.b.RPC, settings, r.stats, r.pool)))(r.T)
 }
 
+// awaitServers waits until the running twemproxy has a number of servers, and accepts clients. Its file
+// changes before its restart, and the status of gossip-lbsync only after it.
 func (r *redisRing) awaitServers(want int) {
 	r.Helper()
 	eventually(r.ctx, r.T, func() error {
-		text, _ := os.ReadFile(r.stage.Path("pools.yml"))
-		if strings.Count(string(text), "- 127.") != want {
-			return fmt.Errorf("want %d servers in:\n%s", want, text)
+		stats, err := net.Dial("tcp", "127.0.0.1:"+r.stats)
+		if err != nil {
+			return err
 		}
+		defer stats.Close()
+		text, err := io.ReadAll(stats)
+		if err != nil || strings.Count(string(text), `"server_eof"`) != want {
+			return errors.Join(err, fmt.Errorf("want %d servers in:\n%s", want, text))
+		}
+
+		pool, err := net.Dial("tcp", "127.0.0.1:"+r.pool)
+		if err != nil {
+			return err
+		}
+		defer pool.Close()
 		return r.stage.InSync(r.ctx, "lbsync.hcl")
 	})
 }
