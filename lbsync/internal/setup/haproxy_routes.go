@@ -232,10 +232,15 @@ func covers(cert *x509.Certificate, host string) bool {
 	return cert.VerifyHostname(host) == nil || cert.VerifyHostname(strings.TrimPrefix(host, domainPrefix)) == nil
 }
 
+// certificateLacks reports whether there is a certificate, and it is not valid for the host name.
+func (r *run) certificateLacks(host string) bool {
+	return r.chain != nil && r.chain[0].VerifyHostname(host) != nil
+}
+
 // certifiedPart returns DOMAIN for *.DOMAIN if the certificate is not valid for the names below it.
 // Otherwise it returns the host name.
 func (r *run) certifiedPart(host string) string {
-	if r.chain != nil && r.chain[0].VerifyHostname(host) != nil {
+	if r.certificateLacks(host) {
 		return strings.TrimPrefix(host, domainPrefix)
 	}
 	return host
@@ -245,7 +250,7 @@ func (r *run) certifiedPart(host string) string {
 func (r *run) noteUncovered() {
 	for _, domain := range r.Domains {
 		for _, host := range []string{domain, domainPrefix + domain} {
-			if r.chain != nil && r.chain[0].VerifyHostname(host) != nil {
+			if r.certificateLacks(host) {
 				r.note("The certificate is not valid for %s, so use no routes there.", host)
 			}
 		}
