@@ -21,9 +21,9 @@ func (p *Plan) checkVolumes(s compose.Service, action Action) {
 		return
 	}
 
-	problem := "the release gives a volume of " + s.Name + " another source, without the present data"
 	for _, c := range in.Containers.Of(s.Name) {
 		for _, m := range c.Mounts {
+			problem := "the release gives a volume of " + s.Name + " another source, without the present data in " + m.Target()
 			switch {
 			case movesData(s, m) && (in.WithFiles || action.Creates()):
 				isNew := in.addsOrChanges(s) || p.replaced.Has(s.Name) || !works(c)
