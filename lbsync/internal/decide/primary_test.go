@@ -222,6 +222,21 @@ func TestHoldDelaysTheFence(t *testing.T) {
 	}
 }
 
+// An operator holds a service of two equal servers, because their checks are unreliable.
+func TestHoldKeepsAServerThatOnlySeemsReplaced(t *testing.T) {
+	t.Parallel()
+	d := decide.New(database(), nil)
+	d.Step(start, decide.View{Members: databases("pp")}, true)
+	for n, states := range strings.Fields("pc pc pc pc cp cp cp cp") {
+		view := decide.View{Members: databases(states)}
+		holdService(&view, nil)
+		st, _ := d.Step(start.Add(time.Duration(n+1)*30*time.Second), view, true)
+		if got := st[0].Service; set(got) != "a b" || len(got.Fenced) > 0 {
+			t.Errorf("step %d: got %q, and %v fenced", n, set(got), got.Fenced)
+		}
+	}
+}
+
 func TestOnlyTheLastEightPrimariesAreFenced(t *testing.T) {
 	t.Parallel()
 	d := decide.New(database(), nil)

@@ -2,6 +2,7 @@ package install
 
 import (
 	"context"
+	"errors"
 	"testing"
 	"time"
 
@@ -35,6 +36,25 @@ func TestMigrationOutlivesItsInstall(t *testing.T) {
 			h.want(h.report().Wait.Code, "")
 		})
 	}
+}
+
+// Without files, the application is stopped during a migration. A wait would delay the rollback or
+// the deploy that ends this outage.
+func TestMigrationWithoutFilesIsNoReasonToWait(t *testing.T) {
+	withShop(t, func(h *fakeHost) {
+		wait := protocol.Wait{Code: "Compose has not run"}
+		h.onRun = func(_ context.Context, c Command) error {
+			if c.Args[1] != "compose" {
+				return nil
+			}
+			exit(h.find("app"), 137)
+			keepRunning(h.find("migrate"))
+			wait = h.report().Wait
+			return errors.New("killed")
+		}
+		h.do(protocol.ForRestart, "v1", "a")
+		h.want(wait, "{ }")
+	})
 }
 
 func TestGracePeriodIsReportedUntilItEnds(t *testing.T) {

@@ -87,3 +87,15 @@ func TestDefaultSmokeTestStopsNoUndo(t *testing.T) {
 		s.ran("v2,v1", "v2,v1")
 	})
 }
+
+// The earlier release answers its first requests with an error, as one that starts slowly does.
+func TestDefaultSmokeTestStopsNoUndoWithOtherFiles(t *testing.T) {
+	withDefaultSmoke(t, func(_ *testing.T, s *site) {
+		key := s.newKey(0, 1)
+		s.job(1, "v2", s.files(key, "password=1")).succeeds()
+		s.job(1, "v3", s.files(key, "password=2")).succeeds()
+		s.answers("v2", http.StatusInternalServerError)
+		s.job(1, "", undoing).succeeds()
+		s.endsWith("v2")
+	})
+}
