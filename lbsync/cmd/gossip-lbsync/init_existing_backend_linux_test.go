@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -85,7 +86,9 @@ func TestReplaceExistingBackend(t *testing.T) {
 func TestRoutesBehindAnExistingFrontend(t *testing.T) {
 	t.Parallel()
 	s := newRouteSite(t)
-	s.add("shop", "route=shop.example.com")
+	shop := httptest.NewServer(mirror("shop"))
+	t.Cleanup(shop.Close)
+	register(t, s.client, instance{Name: "shop", Port: portOfServer(shop), Tags: []string{"route=shop.example.com"}})
 	_, section, _ := strings.Cut(readPage(t, "reference/lbsync/routes.md"), "## Keep your frontend")
 	section = strings.ReplaceAll(section, "127.0.0.1:8001", s.plain)
 	blocks := regexp.MustCompile("(?ms)^```\\w+\n(.*?)^```").FindAllStringSubmatch(section, 2)
@@ -94,11 +97,13 @@ func TestRoutesBehindAnExistingFrontend(t *testing.T) {
 
 	own := lbtest.FreeAddr(t, "127.0.0.1")
 	lbtest.Write(t, s.etc, "haproxy.cfg", s.read(filepath.Join(s.etc, "haproxy.cfg"))+
-		"\nfrontend www\n    mode http\n    bind "+own+"\n    default_backend to-routes\n"+blocks[1][1])
+		"\nfrontend www\n    mode http\n    bind "+own+"\n    option forwardfor\n"+
+		"    http-request set-header X-Forwarded-Proto https\n    default_backend to-routes\n"+blocks[1][1])
 	master, err := strconv.Atoi(strings.TrimSpace(s.read(s.path("pid"))))
 	s.check(err)
 	s.check(syscall.Kill(master, syscall.SIGUSR2)) // as "systemctl reload haproxy" does
 
 	s.plain = own
-	s.routes("shop.example.com/", "shop", "other.example.com/", "404")
+	s.gets("200 shop shop.example.com [127.0.0.9] [https]", "127.0.0.9", "http://shop.example.com/")
+	s.routes("other.example.com/", "404")
 }
