@@ -21,7 +21,7 @@ func TestRepository(t *testing.T) {
 	_, err := output("env", "GOWORK=off", "go", "-C", ".ci/release", "build", "-trimpath", "./publish", "./push")
 	check(t, err)
 
-	last := packageVersions(t, "upgrade")[0]
+	last := lastVersion(t)
 	runJourney(t, func(c *cluster) {
 		r := &repository{journey: &journey{cluster: c}, home: t.TempDir(), last: last, present: packageVersions(t, threeHosts)[0]}
 		r.setUp()
