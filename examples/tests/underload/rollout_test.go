@@ -193,5 +193,11 @@ func TestRolloutByTerraform(t *testing.T) {
 	d := startDeploys(ctx, t, 2)
 	apply := d.terraform(ctx, `watch = "0s"`, `drain = "0s"`, `timeout = "12s"`)
 	d.withoutFailure(ctx, apply, "v2", "")
-	d.withoutFailure(ctx, apply, fleet.Answers500, causes[fleet.Answers500])
+
+	// The output of a check may quote a secret, so Terraform names only the host, and this command.
+	d.withoutFailure(ctx, apply, fleet.Answers500, "web-1 failed")
+	r := must(d.LB.Command(ctx, "rollout", "status", releaseKey))(t)
+	if status := strings.Join(strings.Fields(r.Stdout+r.Stderr), " "); !strings.Contains(status, causes[fleet.Answers500]) {
+		t.Errorf("the status lacks the cause: %s", status)
+	}
 }
