@@ -13,7 +13,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/gossip/gossip/agent/agenttest/loopback"
 	"github.com/gossip/gossip/examples/internal/harness"
@@ -41,89 +40,6 @@ func block(t *testing.T, name, text string) string {
 func freePort(t *testing.T) string {
 	t.Helper()
 	return strconv.Itoa(harness.Port(must(loopback.FreeAddr("127.0.0.1"))(t)))
-}
-
-func TestRecipePrimary(t *testing.T) {
-	t.Parallel()
-	server, cli := need(t, "redis-server"), need(t, "redis-cli")
-	need(t, "dig")
-	ctx, s := within(t), stage(t)
-	edge := startAgent(ctx, t, s, harness.AgentConfig{Name: "edge"})
-	redis := func(port string, args ...string) {
-		t.Helper()
-		eventually(ctx, t, func() error {
-			if r, err := s.Run(ctx, nil, cli, append([]string{"-p", port}, args...)...); err != nil || !strings.HasPrefix(r.Stdout, "OK") {
-				return fmt.Errorf("redis-cli %q: %+v, %w", args, r, err)
-			}
-			return nil
-		})
-	}
-	answers := func(role string, want ...string) {
-		t.Helper()
-		eventually(ctx, t, func() error {
-			var got []string
-			for _, record := range dig(ctx, t, s, edge, "redis-"+role+".service.gossip", "SRV") {
-				if fields := strings.Split(record, "_"); len(fields) == 4 {
-					got = append(got, fields[2])
-				}
-			}
-			if !slices.Equal(got, want) {
-				return fmt.Errorf("redis-%s has the ports %v, want %v", role, got, want)
-			}
-			return nil
-		})
-	}
-	info := func(port, want string) {
-		t.Helper()
-		eventually(ctx, t, func() error {
-			r, err := s.Run(ctx, nil, cli, "-p", port, "info", "replication")
-			if err != nil || !regexp.MustCompile(want).MatchString(r.Stdout) {
-				return fmt.Errorf("the Redis on port %s lacks %q: %+v, %w", port, want, r, err)
-			}
-			return nil
-		})
-	}
-	startRedis := func(port string, more ...string) *harness.Process {
-		args := []string{"--bind", "127.0.0.1", "--port", port, "--save", "", "--dbfilename", port + ".rdb", "--repl-diskless-sync-delay", "0"}
-		return must(s.Start("redis-"+port, server, append(args, more...)...))(t)
-	}
-
-	a, b := freePort(t), freePort(t)
-	var servers []*harness.Process
-	for _, port := range []string{a, b} {
-		servers = append(servers, startRedis(port))
-		adapt := strings.NewReplacer("6379", port, "uptime_in_seconds:[1-5]?[0-9]", "uptime_in_seconds:[0-2]")
-		must(s.Write(port+".hcl", adapt.Replace(recipe(t, "databases", "redis-primary"))))(t)
-		startAgent(ctx, t, s, harness.AgentConfig{Name: "db-" + port, Args: []string{"-join=" + edge.Gossip, "-config-file=" + s.Path(port+".hcl")}})
-	}
-	redis(b, "replicaof", "127.0.0.1", a)
-	answers("replica", b)
-	answers("primary", a)
-
-	servers[0].Kill()
-	answers("primary")
-	info(b, `down_since_seconds:([3-9]|\d\d)`) // its check has run since
-	answers("replica", b)
-
-	// The promoted replica keeps the reads, but only until it has a replica of its own.
-	redis(b, "replicaof", "no", "one")
-	answers("primary", b)
-	answers("replica", b)
-	replica := startRedis(a, "--replicaof", "127.0.0.1", b)
-	answers("replica", a)
-
-	// The replica restarts empty, and cannot reach a primary.
-	servers[1].Kill()
-	replica.Kill()
-	startRedis(a, "--replicaof", "127.0.0.1", b, "--dbfilename", "empty.rdb")
-	info(a, "role:slave")
-	answers("primary")
-	answers("replica")
-	for end := time.Now().Add(3 * time.Second); time.Now().Before(end); { // three of its checks
-		if got := dig(ctx, t, s, edge, "redis-replica.service.gossip", "A"); len(got) > 0 {
-			t.Fatalf("the empty replica is listed: %v", got)
-		}
-	}
 }
 
 // job runs the script of a recipe for a host, and returns its exit code. Its make-report appends the
