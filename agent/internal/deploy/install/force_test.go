@@ -85,7 +85,7 @@ func TestReportNamesTheGuardsOfFiles(t *testing.T) {
 // The user edits the volume in the host's own Compose file.
 func TestRestartRefusesAnotherVolume(t *testing.T) {
 	t.Parallel()
-	const problem = "the release gives a volume of app another source, without the present data in /"
+	const problem = "the release gives a volume of app another source, without the present data in /data"
 	for name, tt := range map[string]struct {
 		order            protocol.Order
 		want, overridden string

@@ -88,7 +88,7 @@ func TestDefaultSmokeTestStopsNoUndo(t *testing.T) {
 	})
 }
 
-// The earlier release answers its first requests with an error, as one that starts slowly does.
+// The earlier release answers with errors for as long as a smoke test would last.
 func TestDefaultSmokeTestStopsNoUndoWithOtherFiles(t *testing.T) {
 	withDefaultSmoke(t, func(_ *testing.T, s *site) {
 		key := s.newKey(0, 1)
