@@ -158,10 +158,12 @@ func (a *app) deploy(code int, arguments string, words ...string) string {
 
 func (a *app) url() string { return fmt.Sprintf("http://10.0.0.13:%d/", a.port) }
 
+const initHAProxy = "sudo gossip-lbsync init haproxy -service {name} -listen :{port}"
+
 // balance puts HAProxy in front, and starts a light load with a query of "traffic load".
 func (a *app) balance(query string) {
 	a.Helper()
-	a.on(edge, "sudo gossip-lbsync init haproxy -service {name} -listen :{port}")
+	a.on(edge, initHAProxy)
 	for _, host := range a.hosts {
 		a.await(outside, "curl -fsSi "+a.url(), host)
 	}
