@@ -50,8 +50,15 @@ func TestStoredAccessRulesOfEarlierSite(t *testing.T) {
 		changeAll(reader, f.hosts...)
 
 		if streamLines.MatchString(f.frontends()) {
-			if got := f.init(reader, ""); !strings.Contains(got.stderr, "convert the site") {
-				t.Errorf("init does not refuse: %+v", got)
+			changes := []string{"-host=shop.test"}
+			// A site that passes the forwarding headers would also change if its command is repeated.
+			if !strings.Contains(f.frontends(), `proxy_set_header X-Real-IP "";`) {
+				changes = append(changes, "")
+			}
+			for _, options := range changes {
+				if got := f.init(reader, options); !strings.Contains(got.stderr, "convert the site") {
+					t.Errorf("init does not refuse: %+v", got)
+				}
 			}
 			_, steps, _ := strings.Cut(read(t, tree.src, "docs/reference/lbsync/nginx.md"), "```nginx\n")
 			head, _, _ := strings.Cut(steps, "```")
