@@ -128,7 +128,7 @@ func TestRecipePrimary(t *testing.T) {
 	h.answers("primary")
 	h.answers("replica")
 	for end := time.Now().Add(3 * time.Second); time.Now().Before(end); { // three of its checks
-		if got := h.lookup("replica"); len(got) > 0 {
+		if got := dig(h.ctx, t, h.s, h.edge, "redis-replica.service.gossip", "A"); len(got) > 0 {
 			t.Fatalf("the empty replica is listed: %v", got)
 		}
 	}
@@ -165,4 +165,14 @@ func TestRecipeSwitchover(t *testing.T) {
 	// A promoted server has the data, however young it is.
 	h.reply(a, "shutdown nosave", "")
 	h.replicaIs(b, "passing")
+
+	// A former primary that has just restarted may lack it.
+	h.answers("replica", b)
+	h.startRedis(a, "--dbfilename", "empty.rdb")
+	h.reply(a, "info replication", "role:master")
+	for end := time.Now().Add(3 * time.Second); time.Now().Before(end); { // three of its checks
+		if got := h.lookup("replica"); slices.Contains(got, a) {
+			t.Fatalf("the restarted primary is listed: %v", got)
+		}
+	}
 }
