@@ -161,13 +161,15 @@ func turnTimes(output string) (times []float64) {
 }
 
 // measureSwarm stops gossip on all hosts, and measures the same deploys with Docker Swarm. Swarm
-// takes over the port of the service. HAProxy keeps its servers, because gossip-lbsync is stopped
-// first.
+// takes over the port of the service. HAProxy keeps the servers that it has when gossip-lbsync
+// stops, so it must have all: a host that has just restarted its container may still be critical.
 func (d dockerHosts) measureSwarm() error {
 	if !d.set.peers {
 		return nil
 	}
+	allServe := func() error { return d.awaitRelease("gossip-large") }
 	steps := []func() error{
+		allServe,
 		d.on("systemctl stop gossip-lbsync gossip", dockerEdge),
 		d.on("systemctl stop gossip; cd /srv/web; docker compose down", dockerWebs...),
 		d.join(startDocker+"docker swarm init --advertise-addr 10.0.0.13 --availability drain",
@@ -175,7 +177,7 @@ func (d dockerHosts) measureSwarm() error {
 		d.on(`docker service create -d --name web --mode global --hostname '{{.Node.Hostname}}' -p mode=host,published=8080,target=8080 \
 			--health-cmd 'busybox wget -qO- http://127.0.0.1:8080/health' --health-interval 2s \
 			--update-failure-action rollback --no-resolve-image `+dockerImage+":gossip-large", dockerEdge),
-		func() error { return d.awaitRelease("gossip-large") },
+		allServe,
 	}
 
 	for _, c := range []rollingCase{goodRelease, badRelease, largeRelease} {
