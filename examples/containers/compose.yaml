@@ -1,7 +1,7 @@
 # Three agents, two web servers and HAProxy. Each container has its own fixed address, so it keeps
 # working when another one restarts.
 x-agent: &agent
-  image: gossip:0.11.0
+  image: gossip:0.12.0
   command: ["agent", "-config-dir=/etc/gossip"]
   environment:
     GOSSIP_INVITATION: ${GOSSIP_INVITATION:?create it as in README.md}

@@ -74,7 +74,7 @@ func TestInstallInDocs(t *testing.T) {
 		w := newWorkspace(t)
 		w.Configure(t, strings.ReplaceAll(configs[0], "/home/me", home))
 		w.Write(t, "main.tf", source)
-		if out := w.Run(t, "init"); !strings.Contains(out, "gossip/gossip v0.11.0") {
+		if out := w.Run(t, "init"); !strings.Contains(out, "gossip/gossip v0.12.0") {
 			t.Errorf("init did not install the provider of the mirror:\n%s", out)
 		}
 	})
