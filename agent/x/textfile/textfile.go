@@ -8,8 +8,6 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"unicode/utf16"
-	"unicode/utf8"
 
 	"golang.org/x/text/encoding/unicode"
 	"golang.org/x/text/transform"
@@ -38,8 +36,8 @@ func ReadFile(path string) ([]byte, error) {
 }
 
 // Read returns the text of r without a byte order mark, and with LF as its only line end. UTF-16
-// becomes UTF-8. Other bytes stay as they are, even if they are not valid UTF-8: they may be in a
-// comment. More than limit bytes are an error.
+// becomes UTF-8, with U+FFFD for half a character. Other bytes stay as they are, even if they are not
+// valid UTF-8: they may be in a comment. More than limit bytes are an error.
 func Read(r io.Reader, limit int) ([]byte, error) {
 	data, err := io.ReadAll(io.LimitReader(r, int64(limit)+1))
 	if err != nil {
@@ -49,15 +47,9 @@ func Read(r io.Reader, limit int) ([]byte, error) {
 		return nil, errTooLarge(limit)
 	}
 
-	// The decoder copies the data, so it runs only if the first byte can begin a byte order mark.
-	text := data
-	if len(data) > 0 && data[0] >= 0xEF {
-		if text, _, err = transform.Bytes(unicode.BOMOverride(transform.Nop), data); err != nil {
-			return nil, err
-		}
-	}
-	if i := indexDamage(text, data); i >= 0 {
-		return nil, errorAfter(toLF(text[:i]), errUTF16)
+	text, _, err := transform.Bytes(unicode.BOMOverride(transform.Nop), data)
+	if err != nil {
+		return nil, err
 	}
 	text = toLF(text)
 
@@ -65,43 +57,18 @@ func Read(r io.Reader, limit int) ([]byte, error) {
 	// use the text before them.
 	beforePadding := bytes.TrimRight(text, "\x00")
 	if i := bytes.IndexByte(beforePadding, 0); i >= 0 {
-		return nil, errorAfter(text[:i], errZero)
+		return nil, fmt.Errorf("line %d: %w", 1+bytes.Count(text[:i], []byte("\n")), errZero)
 	}
 	return text, nil
 }
 
-// errorAfter adds a line number to err. before is the text that precedes the fault.
-func errorAfter(before []byte, err error) error {
-	return fmt.Errorf("line %d: %w", 1+bytes.Count(before, []byte("\n")), err)
-}
-
-var (
-	errZero  = errors.New("there is a zero byte, as in UTF-32, or in UTF-16 without a byte order mark; save the file as UTF-8")
-	errUTF16 = errors.New("the text is damaged or incomplete UTF-16; save it as UTF-8")
-)
+var errZero = errors.New("there is a zero byte, as in UTF-32, or in UTF-16 without a byte order mark; save the file as UTF-8")
 
 func errTooLarge(limit int) error {
 	if limit%(1<<20) == 0 {
 		return fmt.Errorf("it is larger than the limit of %d MiB", limit>>20)
 	}
 	return fmt.Errorf("it is larger than the limit of %d bytes", limit)
-}
-
-// indexDamage returns the offset in text of the first U+FFFD that data does not have, or -1. The
-// decoder of UTF-16 puts one in place of half a character, and reports no error.
-func indexDamage(text, data []byte) int {
-	if bytes.HasSuffix(data, text) { // nothing was decoded
-		return -1
-	}
-
-	rest := data[2:] // after the byte order mark
-	for i, r := range string(text) {
-		if r == utf8.RuneError && !bytes.HasPrefix(rest, []byte("\xFD\xFF")) && !bytes.HasPrefix(rest, []byte("\xFF\xFD")) {
-			return i
-		}
-		rest = rest[2*utf16.RuneLen(r):]
-	}
-	return -1
 }
 
 // toLF replaces CR LF and CR by LF, in place.

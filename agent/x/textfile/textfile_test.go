@@ -58,15 +58,13 @@ func TestOtherEncodingsNameTheRemedy(t *testing.T) {
 func TestOtherInput(t *testing.T) {
 	t.Parallel()
 	for input, want := range map[string]string{
-		"a\r\nb\rc\n":                    "a\nb\nc\n",
-		"# caf\xe9\n":                    "# caf\xe9\n",
-		"[\x00\x00\x00\x00":              "[\x00\x00\x00\x00",
-		"ab\rc\x00d\x00":                 "line 2: there is a zero byte",
-		"\uFEFF# caf\xe9\n":              "# caf\xe9\n",
-		"\xfe\xff\xff\xfd\x00\n\xdc\x00": "line 2: the text is damaged",
-		inUTF16(binary.LittleEndian, "\uFEFFa\r\nb") + "x": "line 2: the text is damaged",
-		"\xff\xfe\x3d\xd8a\x00":                            "line 1: the text is damaged",
-		strings.Repeat("x", 21):                            "it is larger than the limit of 20 bytes",
+		"a\r\nb\rc\n":           "a\nb\nc\n",
+		"# caf\xe9\n":           "# caf\xe9\n",
+		"[\x00\x00\x00\x00":     "[\x00\x00\x00\x00",
+		"ab\rc\x00d\x00":        "line 2: there is a zero byte",
+		"\uFEFF# caf\xe9\n":     "# caf\xe9\n",
+		"\xff\xfe\x3d\xd8a\x00": "\uFFFDa",
+		strings.Repeat("x", 21): "it is larger than the limit of 20 bytes",
 	} {
 		got, err := textfile.Read(strings.NewReader(input), 20)
 		if err == nil && string(got) != want || err != nil && !strings.HasPrefix(err.Error(), want) {
