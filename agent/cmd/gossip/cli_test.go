@@ -44,12 +44,6 @@ func TestTyposGetSuggestions(t *testing.T) {
 		{"members -detialed", 1, `not defined: -detialed; did you mean "-detailed"?`},
 		{"xyzzy", 127, `gossip: there is no command "xyzzy" (see 'gossip help')`},
 
-		// The last release had these.
-		{"service deregister web", 127, `"service deregister"; use '` + suggest.Command("gossip service rm") + `'`},
-		{"sites forget us", 1, `"forget"; use '` + suggest.Command("gossip sites rm") + `'`},
-		{"dns -dns-addr 127.0.0.1:0", 1, `not defined: -dns-addr; name a command, as in 'gossip dns serve`},
-		{"agent -check -handler-concurrency 2", 1, `not defined: -handler-concurrency; remove it, and add 'parallel'`},
-
 		// As users of Consul type them.
 		{"catalog services", 127, `"catalog"; use 'gossip service ls -all'`},
 		{"maint -enable", 127, `"maint"; use '` + suggest.Command("gossip service maintenance")},

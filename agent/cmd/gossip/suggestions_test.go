@@ -20,7 +20,7 @@ func TestSuggestedCommands(t *testing.T) {
 	}
 	suggesttest.Check(t, "../../..", program)
 
-	for _, line := range []string{"kv taw", "kv", "sites forget", "members -formt json"} {
+	for _, line := range []string{"kv taw", "kv", "sites xyzzy", "members -formt json"} {
 		if parseOnly(strings.Fields(line)) == nil {
 			t.Errorf("%q is accepted", line)
 		}

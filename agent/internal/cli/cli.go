@@ -116,9 +116,6 @@ func (c *Env) runCommand(ctx context.Context, cmd *Command, args []string, help 
 		return c.exit(cmd, Usagef("%s", explainFlagError(fs, err, words)))
 	}
 	if cmd.Args == OnlyOptions && !cmd.Lenient && len(words) > 0 {
-		if hint, found := replacements[cmd.listedName+" "+words[0]]; found {
-			return c.exit(cmd, Usagef("unexpected argument %q; %s", words[0], hint))
-		}
 		hint := cmp.Or(suggestCommand(cmd.Subs, words[0]), cmd.Advice)
 		return c.exit(cmd, Usagef("unexpected argument %q%s", words[0], hint))
 	}

@@ -1,14 +1,12 @@
 package cli
 
 import (
-	"cmp"
 	"strings"
 
-	"github.com/gossip/gossip/agent/internal/config"
 	"github.com/gossip/gossip/agent/x/suggest"
 )
 
-// replacements has what to use in place of commands and options that do not exist. "-*" stands for each option.
+// replacements has what to use in place of commands and options that do not exist.
 var replacements = map[string]string{
 	// Consul has these.
 	"catalog": "use '" +
@@ -22,13 +20,6 @@ var replacements = map[string]string{
 		suggest.Command("gossip event NAME [PAYLOAD]") + "'",
 	"kv get -recurse": "use '" + suggest.Command("gossip kv ls PREFIX") + "' for keys, or '" +
 		suggest.Command("gossip kv export PREFIX") + "' for values",
-
-	// The last release had these.
-	"agent -handler-concurrency": config.RemovedSettings["handler_concurrency"],
-	"dns -*": "name a command, as in '" +
-		suggest.Command("gossip dns serve OPTIONS") + "'",
-	"service deregister": "use '" + suggest.Command("gossip service rm") + "'",
-	"sites forget":       "use '" + suggest.Command("gossip sites rm") + "'",
 }
 
 // flagReplacement returns the hint for the first option in args that has one, or "".
@@ -42,7 +33,7 @@ func flagReplacement(command string, args []string) string {
 		}
 
 		name, _, _ := strings.Cut(strings.TrimLeft(arg, "-"), "=")
-		if hint := cmp.Or(replacements[command+" -"+name], replacements[command+" -*"]); hint != "" {
+		if hint, found := replacements[command+" -"+name]; found {
 			return hint
 		}
 	}

@@ -1,7 +1,6 @@
 package config
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -55,8 +54,7 @@ func (l *loader) apply(file string, isJSON bool, entries []entry) (errs Errors) 
 
 		s, ok := findSetting(e.key)
 		if !ok {
-			reason := cmp.Or(RemovedSettings[strings.ToLower(e.key)], "no such setting")
-			errs.add(&entryError{e.line, fmt.Errorf("invalid keys: %s (%s)", e.key, reason)})
+			errs.add(&entryError{e.line, fmt.Errorf("invalid keys: %s (no such setting)", e.key)})
 			continue
 		}
 		if lastIndex := last[strings.ToLower(e.key)]; lastIndex != i {
@@ -82,10 +80,8 @@ func (l *loader) apply(file string, isJSON bool, entries []entry) (errs Errors) 
 			errs.add(&entryError{e.line, err})
 			continue
 		}
-		origin := fmt.Sprintf("'%s' line %d", file, e.line)
-		l.noteOverride(s, v, origin)
 		s.set(&l.cfg, v)
-		l.noteOrigin(s.key, v, origin)
+		l.noteOrigin(s.key, v, fmt.Sprintf("'%s' line %d", file, e.line))
 	}
 	return errs
 }

@@ -41,8 +41,7 @@ type loader struct {
 	origins map[string]string // file and line of the last value of each setting, by key
 	consul  consulFiles
 
-	tagOrigins []string   // file and line of each value that adds tags
-	overrides  []Override // see noteOverride
+	tagOrigins []string // file and line of each value that adds tags
 }
 
 func newLoader(c Config) *loader { return &loader{cfg: c, origins: map[string]string{}} }

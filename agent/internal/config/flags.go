@@ -56,7 +56,6 @@ func (f *settingFlag) Set(text string) error {
 	v, err := f.parse(text)
 	if err == nil {
 		f.src.flags = append(f.src.flags, func(l *loader) {
-			l.noteOverride(f.setting, v, flagOrigin(f.setting))
 			f.set(&l.cfg, v)
 			delete(l.origins, f.key)
 		})

@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent/x/flags"
-	"github.com/gossip/gossip/agent/x/suggest"
 	"github.com/gossip/gossip/lbsync/internal/config"
 	"github.com/gossip/gossip/lbsync/internal/decide"
 	"github.com/gossip/gossip/lbsync/internal/record"
@@ -232,9 +231,6 @@ func checkOptions(cmd verb, fs *flag.FlagSet, opt options) error {
 		return cmd.usagef("%s requires %s", cmd.name, cmd.args)
 	case !cmd.standalone && slices.Contains(opt.args, ""): // "resume web $UNSET" would end all drains
 		return cmd.usagef("an argument is empty")
-	case cmd.name == "run" && opt.dryRun:
-		return usagef("run -dry-run is no longer supported; use '%s'",
-			suggest.Command("gossip-lbsync diff"))
 	case opt.format != "text" && opt.format != "json":
 		return usagef("-format is %q; want text or json", opt.format)
 	case opt.logFormat != "text" && opt.logFormat != "json":

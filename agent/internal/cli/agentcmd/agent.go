@@ -177,7 +177,7 @@ func runAgent(ctx context.Context, c *cli.Env, src *config.Source, svc *service,
 		Log:          p.agent.Logger("metrics"),
 	}
 	if check {
-		errs := config.Errors{metricsConfig.Validate(), p.agent.Check(ctx), p.checkUpgrade(ctx)}
+		errs := config.Errors{metricsConfig.Validate(), p.agent.Check(ctx)}
 		if errors.Join(errs...) != nil {
 			return p.reportConfigErrors(errs)
 		}
