@@ -35,7 +35,7 @@ type BackupResponse struct {
 	Waiting bool
 	// Volatile means that the agent has no data directory.
 	Volatile bool
-	// KeepsVersions is always true. Without it, the commands of 0.10.0 would not use CommandKVRestore.
+	// KeepsVersions is always true: the agent has CommandKVRestore.
 	KeepsVersions bool
 }
 

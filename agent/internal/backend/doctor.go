@@ -46,7 +46,6 @@ func (b *Backend) answerHealth(from string, body []byte, _ int) ([]byte, error) 
 		Distrust:   snap.Confidence.Distrust(),
 		Waiting:    b.cfg.Handlers.Stats().Waiting,
 		Datacenter: b.cfg.Datacenter,
-		ExportsWAN: true,
 	}
 	b.cfg.Cluster.Tester().Describe(&h, from)
 	return json.Marshal(h)

@@ -42,17 +42,14 @@ func checkInstanceFormat(value []byte) error {
 // instances share their state in memory, and their output causes no traffic.
 type record struct {
 	Detail *service.Detail   `json:"detail,omitempty"`
-	Exact  *definition.Texts `json:"exact,omitempty"`
+	Exact  *definition.Texts `json:"exact,omitempty"` // only read
 	service.Instance
 	Results *service.Results `json:"results,omitempty"`
 }
 
 // Encode returns the value of the entry of an instance.
 func Encode(i service.Instance) ([]byte, error) {
-	plain, exact := definition.Texts{Tags: i.Tags, Meta: i.Meta}.Split()
-	i.Tags = plain.Tags
-	i.Meta = plain.Meta
-	return json.Marshal(record{Detail: i.Detail, Exact: exact, Instance: i, Results: i.Results})
+	return json.Marshal(record{Detail: i.Detail, Instance: i, Results: i.Results})
 }
 
 // Write returns the write with which a member publishes an instance.

@@ -97,25 +97,24 @@ func TestRecordHasChecks(t *testing.T) {
 	}
 }
 
-// 0.10.0 reads only the usual fields, and ignores an instance with these characters in them.
-func TestEntryHasPlainAndExactTexts(t *testing.T) {
+func TestEntryKeepsTexts(t *testing.T) {
 	t.Parallel()
 	i := service.Instance{
 		ID: "a", Name: "web", Weight: 100, Status: service.Passing,
 		Tags: []string{"v2", "a\u00a0b"}, Meta: map[string]string{"k": "c\u200dd\u00a0"},
 	}
 	value, err := Encode(i)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if got, err := new(Parser).Parse("a", value); err != nil || !got.Equal(i) {
-		t.Errorf("%s: got %+v, %v", value, got, err)
+	if err != nil || strings.Contains(string(value), `"exact"`) {
+		t.Fatalf("got %s, %v", value, err)
 	}
 
-	var usual service.Instance
-	err = json.Unmarshal(value, &usual)
-	if err != nil || !reflect.DeepEqual(usual.Tags, []string{"v2", "a b"}) || usual.Meta["k"] != "cd\u00a0" {
-		t.Errorf("%s: the usual fields are %q and %q, %v", value, usual.Tags, usual.Meta, err)
+	// Version 0.11.0 writes this.
+	const twice = `{"exact":{"tags":["v2","a\u00a0b"],"meta":{"k":"c\u200dd\u00a0"}},` +
+		`"id":"a","name":"web","tags":["v2","a b"],"meta":{"k":"cd\u00a0"},"weight":100,"status":"passing"}`
+	for _, text := range []string{string(value), twice} {
+		if got, err := new(Parser).Parse("a", []byte(text)); err != nil || !got.Equal(i) {
+			t.Errorf("%s: got %+v, %v", text, got, err)
+		}
 	}
 	if _, err := new(Parser).Parse("a", []byte(`{"exact":{"tags":["a\nb"]},"name":"web","weight":1}`)); err == nil {
 		t.Error("the exact texts are not validated")

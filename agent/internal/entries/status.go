@@ -32,7 +32,7 @@ type Status struct {
 	// no further request to each member.
 	DNS           []api.Finding `json:",omitempty"`
 	BlockedEvents int           `json:",omitzero"`
-	// Open means that it accepts changes without a token. 0.10.0 requires the field also if it is false.
+	// Open means that it accepts changes without a token.
 	Open bool
 }
 

@@ -2,10 +2,7 @@ package registry
 
 import (
 	"errors"
-	"os"
-	"path/filepath"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -74,20 +71,5 @@ func TestContainerChecks(t *testing.T) {
 		report(n)
 		time.Sleep(time.Second)
 		expect(false)
-	})
-
-	// 0.10.0 reads the same file, and has no process check.
-	onNode(t, "after a downgrade, the saved check expires", func(n *node) {
-		n.must(n.register(ended))
-		report(n)
-		n.crash()
-		saved, err := os.ReadFile(filepath.Join(n.dir, "services.json"))
-		n.must(err)
-		n.write("services.json", strings.ReplaceAll(string(saved), definition.ProcessMeta, "unknown-key"))
-		n.start()
-		time.Sleep(61 * time.Second)
-		if checks := n.Checks(); len(checks) != 1 || checks[0].Result.Status != service.Critical {
-			n.t.Errorf("got %+v", checks)
-		}
 	})
 }

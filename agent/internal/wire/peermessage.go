@@ -10,8 +10,8 @@ import (
 // The messages are sent only directly to members with a delegate protocol of at least 6, and never
 // gossiped. A request gets one answer or none.
 //
-// The format is type, ID (8 bytes), kind or status (1 byte), flags or capability (1 byte), then name
-// and body, each after its length as a varint. The rest is padding.
+// The format is type, ID (8 bytes), kind or status (1 byte), flags (1 byte), then name and body, each
+// after its length as a varint. The rest is padding. The flags of an answer are 0, and ignored.
 const (
 	TypeRequest Type = 80
 	TypeAnswer  Type = 81
@@ -66,10 +66,8 @@ type Request struct {
 type Answer struct {
 	ID     uint64 // of the request
 	Status uint8
-	// Capability is read only by agents of 0.10.0, for which it must not be 0.
-	Capability uint8
-	From       string // name of the sender
-	Body       []byte
+	From   string // name of the sender
+	Body   []byte
 }
 
 // IsPeerMessage reports whether a message is a request or an answer.
@@ -86,11 +84,11 @@ func (r *Request) Encode(length int) []byte {
 // Encode returns the message, padded to length if it is shorter. Compression cannot remove the
 // padding.
 func (a *Answer) Encode(length int) []byte {
-	return encodePeerMessage(TypeAnswer, a.ID, a.Status, a.Capability, a.From, a.Body, length)
+	return encodePeerMessage(TypeAnswer, a.ID, a.Status, 0, a.From, a.Body, length)
 }
 
-// encodePeerMessage encodes a request or an answer, padded to length. For an answer, kind and flags
-// are its status and capability.
+// encodePeerMessage encodes a request or an answer, padded to length. For an answer, kind is its
+// status.
 func encodePeerMessage(t Type, id uint64, kind, flags uint8, from string, body []byte, length int) []byte {
 	b := make([]byte, 0, max(length, PeerOverhead+len(from)+len(body)))
 	b = append(b, byte(t))
@@ -125,7 +123,7 @@ func DecodeRequest(raw []byte) (Request, error) {
 // DecodeAnswer decodes an answer. Its body shares memory with raw.
 func DecodeAnswer(raw []byte) (Answer, error) {
 	d, err := decodePeerMessage(TypeAnswer, raw)
-	return Answer{ID: d.id, Status: d.kind, Capability: d.flags, From: d.from, Body: d.body}, err
+	return Answer{ID: d.id, Status: d.kind, From: d.from, Body: d.body}, err
 }
 
 type peerMessage struct {

@@ -14,7 +14,7 @@ import (
 func TestDirectMessages(t *testing.T) {
 	t.Parallel()
 	req := wire.Request{ID: 1<<63 + 5, Kind: 3, Flags: wire.FlagByStream | wire.FlagSameLength, From: "a/b", Body: []byte("what")}
-	ans := wire.Answer{ID: req.ID, Status: wire.StatusRefused, Capability: 7, From: "c", Body: []byte{}}
+	ans := wire.Answer{ID: req.ID, Status: wire.StatusRefused, From: "c", Body: []byte{}}
 	for _, length := range []int{0, 40, 1200} {
 		raw := req.Encode(length)
 		if length > 0 && len(raw) != length || !wire.IsPeerMessage(raw) {
@@ -89,4 +89,13 @@ func FuzzPeerMessage(f *testing.F) {
 			}
 		}
 	})
+}
+
+// The last release sends 2 in the flags of an answer.
+func TestAnswerIgnoresItsFlags(t *testing.T) {
+	t.Parallel()
+	got, err := wire.DecodeAnswer([]byte("\x51\x00\x00\x00\x00\x00\x00\x00\x05\x03\x02\x01c\x02no"))
+	if want := (wire.Answer{ID: 5, Status: wire.StatusRefused, From: "c", Body: []byte("no")}); err != nil || !reflect.DeepEqual(got, want) {
+		t.Errorf("got %+v, %v", got, err)
+	}
 }

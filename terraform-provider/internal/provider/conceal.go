@@ -3,7 +3,6 @@ package provider
 import (
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/x/gate"
-	"github.com/gossip/gossip/agent/x/suggest"
 )
 
 // A handler can print any part of its payload or value in any encoding, and so can the page or script
@@ -28,11 +27,6 @@ func concealRollout(r *api.Rollout) {
 	r.Reason = concealed
 	if len(failed) > 0 {
 		r.Reason = firstNames(failed) + " failed: " + concealed
-	}
-
-	// In a rollback, an agent of 0.10.0 can quote a check in a warning.
-	if len(r.Warnings) > 0 {
-		r.Warnings = []string{"warnings are hidden after a failure; run `" + suggest.Command("gossip rollout status", r.Key) + "`"}
 	}
 }
 

@@ -18,7 +18,7 @@ func TestConcealRollout(t *testing.T) {
 		rollout api.Rollout
 		want    string
 	}{
-		"rolled back":     {api.Rollout{State: api.RolloutRolledBack, Reason: cause, Members: failed(), Warnings: []string{"hunter"}}, "a failed: " + concealed},
+		"rolled back":     {api.Rollout{State: api.RolloutRolledBack, Reason: cause, Members: failed()}, "a failed: " + concealed},
 		"a late report":   {api.Rollout{State: api.RolloutPaused, Code: "members-failed", Reason: cause}, concealed},
 		"failed rollback": {api.Rollout{State: api.RolloutPaused, Code: "rollback-failed", Reason: "it was: " + cause}, concealed},
 		"another pause":   {api.Rollout{State: api.RolloutPaused, Code: "operator", Reason: "paused on b", Members: failed()}, "paused on b"},

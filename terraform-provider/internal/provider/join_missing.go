@@ -75,8 +75,7 @@ func timeForAll(results []session.PeerResult) time.Duration {
 	return total.Truncate(time.Minute) + time.Minute
 }
 
-// warnStores reports that a join has merged or replaced entries. Agents of 0.10.0 also report two
-// stores that stay apart in this way.
+// warnStores reports that a join has merged or replaced entries.
 func warnStores(results []session.PeerResult, diags *diag.Diagnostics) {
 	var notices []string
 	for _, r := range results {

@@ -112,6 +112,8 @@ func TestSavedEntries(t *testing.T) {
 		{"x/service/a", `{"id":"a","name":"db","port":1,"weights":{"passing":1,"warning":1}}`, "<nil>"},
 		{"x/check/c", `{"id":"c","name":"n","status":"warning","output":"o","service_id":"a"}`, "<nil>"},
 		{"x/node", `{"format":2,"address":"a"}`, "format"},
+		{"x/node", `{"address":"a","meta":{"a":"b\u200dc"}}`, "cannot be printed"},
+		{"x/service/a", `{"id":"a","name":"db","tags":["a\u200db"],"weights":{"passing":1}}`, "<nil>"},
 		{"x/node", `null`, "Must provide address"},
 		{"x/service/a", `{"name":"db","tags":["a\nb"],"weights":{"passing":1}}`, "cannot be printed"},
 		{"x/check/c", `{"status":"passing","output":"\u001b"}`, "must be printable"},

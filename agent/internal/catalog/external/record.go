@@ -158,8 +158,10 @@ func (n *Node) validate() error {
 	if err := asService.Validate(); err != nil {
 		return fmt.Errorf("node: %w", err)
 	}
-	if _, exact := (definition.Texts{Meta: n.Meta}).Split(); exact != nil { // its entry has only one form
-		return errors.New("node: meta contains characters that cannot be printed")
+	for _, value := range n.Meta {
+		if definition.HasEmojiParts(value) { // the last release would ignore the node
+			return errors.New("node: meta contains characters that cannot be printed")
+		}
 	}
 	return nil
 }

@@ -62,7 +62,6 @@ type Health struct {
 	Distrust   string   `json:"d,omitempty"` // why its view should not be believed
 	Waiting    int      `json:"w,omitempty"` // events that wait for handlers
 	Datacenter string   `json:"c,omitempty"`
-	ExportsWAN bool     `json:"x,omitempty"` // always true; without it, 0.10.0 warns
 }
 
 // Member is what was measured of one member. Out is the direction from this agent to the member,

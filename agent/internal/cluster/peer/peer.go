@@ -321,7 +321,7 @@ func (p *Peer) recordSend(to string, err error) {
 // handle runs the handler for a request, and returns an answer that fits the allowed length. That
 // is the length of the request, or MaxLarge if the request has a valid token.
 func (p *Peer) handle(req request) wire.Answer {
-	a := wire.Answer{ID: req.ID, Capability: capability, From: p.cfg.Self}
+	a := wire.Answer{ID: req.ID, From: p.cfg.Self}
 	if req.Flags&wire.FlagToken != 0 {
 		valid := p.admitLarge(&req) // removes the token, and raises req.length
 		if !valid {

@@ -35,7 +35,7 @@ func (r *replacement) unsetBefore(ctx context.Context) []string {
 	case !hasRun:
 		return nil
 	case r.order.change == nil:
-		// The user or 0.10.0 has started the containers, from files that may have changed since.
+		// The user or a version up to 0.10.0 has started the containers, from files that may have changed since.
 		return r.unset
 	}
 

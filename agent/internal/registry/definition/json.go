@@ -8,7 +8,7 @@ import (
 // plainService is a Service without its methods.
 type plainService Service
 
-// serviceJSON tells a keep_critical of 0 from none, and has both forms of the Texts.
+// serviceJSON tells a keep_critical of 0 from none, and reads the field "exact".
 type serviceJSON struct {
 	plainService
 	Keep  *time.Duration `json:"keep_critical,omitempty"`
@@ -21,15 +21,10 @@ func (s Service) MarshalJSON() ([]byte, error) {
 	if s.KeepNever || s.KeepCritical != 0 {
 		form.Keep = &s.KeepCritical
 	}
-
-	plain, exact := Texts{Tags: s.Tags, Meta: s.Meta}.Split()
-	form.Tags = plain.Tags
-	form.Meta = plain.Meta
-	form.Exact = exact
 	return json.Marshal(form)
 }
 
-// UnmarshalJSON reads the result of MarshalJSON.
+// UnmarshalJSON reads the result of MarshalJSON of each release.
 func (s *Service) UnmarshalJSON(data []byte) error {
 	form := serviceJSON{plainService: plainService(*s)}
 	if err := json.Unmarshal(data, &form); err != nil {

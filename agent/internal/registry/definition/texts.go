@@ -1,50 +1,22 @@
 package definition
 
 import (
-	"maps"
-	"slices"
 	"strings"
 	"unicode"
 )
 
-// Texts are the tags and the meta of a service.
-//
-// They may have characters for which 0.10.0 ignores the whole instance. So an entry or a file has a
-// plain form in its usual fields, and the user's own texts in the field "exact", if these differ.
+// Texts are the tags and the meta of a service in the field "exact" of an entry or a file. Version
+// 0.11.0 writes it if they are not Plain, and has only their plain form in the usual fields.
 type Texts struct {
 	Tags []string          `json:"tags,omitempty"`
 	Meta map[string]string `json:"meta,omitempty"`
 }
 
-// Split returns the plain form of the texts. exact is nil if that equals them.
-func (t Texts) Split() (plain Texts, exact *Texts) {
-	plain = t
-	if slices.ContainsFunc(t.Tags, func(tag string) bool { return Plain(tag) != tag }) {
-		exact = new(t)
-		plain.Tags = make([]string, len(t.Tags))
-		for n, tag := range t.Tags {
-			plain.Tags[n] = Plain(tag)
-		}
-	}
-
-	cloned := false
-	for key, value := range t.Meta {
-		simple := withoutEmojiParts(value) // meta has always had each kind of space
-		if simple == value {
-			continue
-		}
-		if !cloned {
-			plain.Meta = maps.Clone(t.Meta)
-			cloned = true
-		}
-		exact = new(t)
-		plain.Meta[key] = simple
-	}
-	return plain, exact
-}
-
 // Plain replaces or removes the characters that a tag may have although they are not printable.
 func Plain(text string) string { return withoutEmojiParts(plainSpaces(text)) }
+
+// HasEmojiParts reports whether a text has a joiner, or an emoji that is newer than Go's tables.
+func HasEmojiParts(text string) bool { return withoutEmojiParts(text) != text }
 
 // withoutEmojiParts removes joiners, which emoji and scripts such as Persian need. It replaces emoji
 // that are newer than Go's tables.

@@ -182,9 +182,8 @@ func (c *crowd) answer(member string, r wire.Request, limit int) []byte {
 			a.Body = c.answerOther(member, r.Kind, r.Body)
 		}
 		// Without a body, answer that the kind is unknown. A refusal of a request for a digest would
-		// keep the agent from becoming ready. KindEntry succeeds even without a body, which shows
-		// an agent of 0.10.0 that the member maintains its services.
-		if a.Body == nil && r.Kind != peer.KindEntry {
+		// keep the agent from becoming ready.
+		if a.Body == nil {
 			a.Status = wire.StatusUnknownKind
 		}
 	}

@@ -67,7 +67,6 @@ func (b *Balancers) publishProblems() bool {
 		present := l.problems(a.Problems, now)
 		next[key] = known.observe(present, now)
 		a.Problems = next[key].persistent()
-		a.Watched = true
 		a.InCluster = !b.leaving
 		a.ShutDown = b.shutsDown(key)
 

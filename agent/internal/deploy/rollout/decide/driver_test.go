@@ -15,7 +15,7 @@ var start = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 // testPlan has the waves a, b c, and d e, with two members at once.
 func testPlan() *Plan {
 	return &Plan{
-		ID: "id", Key: "key", Starter: "a", Base: 10, Version: 20, Limit: 2, Waves: 3, Handled: true, Holds: true,
+		ID: "id", Key: "key", Starter: "a", Base: 10, Version: 20, Limit: 2, Waves: 3, Handled: true,
 		Options: api.RolloutOptions{Watch: new(api.Duration(10 * time.Second)), Timeout: api.Duration(time.Minute)},
 		Members: []Planned{{Name: "a", Wave: 1}, {Name: "b", Wave: 2}, {Name: "c", Wave: 2}, {Name: "d", Wave: 3}, {Name: "e", Wave: 3}},
 	}

@@ -47,8 +47,6 @@ type Plan struct {
 	// Overridden has the guards that -force has overridden at the start.
 	Overridden force.Set `json:"overridden,omitempty"`
 
-	// Holds is always written. Without it, members of 0.10.0 do not pause for load balancers.
-	Holds bool `json:"holds,omitempty"`
 	// Servers has the selected services, and how many nodes served each at the start, or were only
 	// out of traffic for an update or by an operator.
 	Servers map[string]int `json:"servers,omitempty"`
@@ -68,8 +66,7 @@ type Plan struct {
 	// the others. The only host of a service has nothing else to compare with.
 	Requests Responses `json:"requests,omitzero"`
 	Outliers []string  `json:"outliers,omitempty"`
-	// AcceptsAllErrors stands for the max-errors 100%, which Options lacks. The last release reads
-	// only this field.
+	// AcceptsAllErrors stands for the max-errors 100%, which Options lacks.
 	AcceptsAllErrors bool `json:"accepts_all_errors,omitempty"`
 	// Start is the state of the service before a deploy or restart.
 	Start Start `json:"start,omitzero"`

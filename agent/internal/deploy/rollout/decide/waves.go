@@ -37,7 +37,7 @@ func Arrange(o api.RolloutOptions, selected []Selected) (*Plan, error) {
 		o.PauseAfter = 0
 	}
 
-	p := &Plan{Options: o, Holds: true}
+	p := &Plan{Options: o}
 	var members []Selected
 	for _, m := range selected {
 		if m.Skip != "" {
