@@ -19,15 +19,9 @@ import (
 	"github.com/gossip/gossip/agent/x/agentstatus"
 )
 
-// ErrOldAgent means that the agent has no process check, so a reused port would get requests.
-var ErrOldAgent = errors.New("the agent is too old for containers; upgrade it to gossip 0.11.0 or later, and restart it")
-
 // CheckAgent returns an error unless the agent accepts a watcher on this connection.
 func CheckAgent(ctx context.Context, agent *client.Client) error {
 	_, err := agent.ContainersReport(ctx, api.ContainersReportRequest{})
-	if errors.Is(err, client.ErrUnsupported) {
-		return ErrOldAgent
-	}
 	return err
 }
 

@@ -16,8 +16,7 @@ import (
 // idPrefix begins the ID of each instance, which is docker:CONTAINER:PORT.
 const idPrefix = "docker:"
 
-// reportTTL is how long the watcher may be silent until 'gossip status' warns. An agent of 0.10.0 has
-// no process check, and makes the instance critical after that time.
+// reportTTL is how long the watcher may be silent until 'gossip status' warns.
 const reportTTL = "1m"
 
 // Limits in bytes. The agent closes the connection for a request above 1 MiB, so one huge label would

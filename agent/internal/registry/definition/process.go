@@ -19,8 +19,7 @@ func (s Service) HasProcess() bool {
 
 // ContainerCheckID returns the ID of the ttl check that has the state of a service's container.
 //
-// When its TTL of a minute ends, the agent only warns. The check is still saved with that TTL, so
-// that an agent without process checks lets the instance expire after a downgrade.
+// When its TTL of a minute ends, the agent only warns.
 func ContainerCheckID(serviceID string) string { return "container:" + serviceID }
 
 // WithProcessCheck ties the checks of a service to its process, and adds one that passes only while
