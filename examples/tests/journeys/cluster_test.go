@@ -1,7 +1,6 @@
 package journeys
 
 import (
-	"fmt"
 	"runtime"
 	"strings"
 	"time"
@@ -72,8 +71,6 @@ func (c *cluster) upgrade() {
 	}
 	const files = "sudo sha256sum /etc/gossip/agent.d/* /var/lib/gossip/keyring"
 	c.run(web2, "echo '# changed' | sudo tee -a /etc/gossip/agent.d/agent.hcl")
-	const setLevel = `sudo sed -i 's/^default_level = .*/default_level = "%s"/' /etc/gossip/agent.d/00-cluster.hcl`
-	c.run(web2, fmt.Sprintf(setLevel, "read")) // a step of the rollback: the last version lacks "discover"
 	before := c.run(web2, files)
 	c.run(web2, "sudo gossip kv put -wait upgrade 1")
 	defer c.run(web2, "gossip kv rm -wait upgrade")
@@ -94,11 +91,10 @@ func (c *cluster) upgrade() {
 		c.run(web2, "sudo rm /etc/gossip/agent.d/unreadable.hcl")
 		c.run(web2, upgrade)
 		runs(upgrade)
-		c.follow("upgrade", "join -dns", web2)
+		c.run(web2, c.block("docs/upgrade-older.md", "join -dns"))
 	})
 	c.await(web2, files, before)
-	c.await(web2, "sudo -u nobody gossip kv get upgrade", "1")
-	c.run(web2, fmt.Sprintf(setLevel, "discover")+"; sudo gossip reload")
+	c.await(web2, "sudo gossip kv get upgrade", "1")
 	c.await(web2, "! sudo -u nobody gossip kv get upgrade", "admin_group")
 	c.run(web2, "sudo gossip agent -check -config-dir=/etc/gossip/agent.d")
 	c.await(web2, "gossip version", "Go: "+runtime.Version())

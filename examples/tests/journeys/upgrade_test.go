@@ -25,10 +25,6 @@ func (c *cluster) upgradeAndBack() {
 	c.installVersion(present, web2)
 	a.lists(a.name, "differs", "v1", web2)
 
-	// The checklist of the upgrade has this step.
-	a.reports(time.Now(), edge, "warn", a.name, "X-Forwarded-For")
-	a.on(edge, initHAProxy)
-
 	// With live-restore, the containers of web-1 run without Docker.
 	since := time.Now()
 	c.run(web1, "sudo systemctl stop docker.socket docker")

@@ -329,17 +329,13 @@ func (w watcher) off() {
 	w.awaitAnswers("leaves", "stable")
 }
 
-// downgrade goes back to an agent that cannot watch processes, so the package withdraws the containers.
+// downgrade goes back to the last version, and up again. The containers stay published.
 func (w watcher) downgrade() {
 	w.start("old", ofShop)
 	w.awaitAnswers("old", "stable")
-	w.run(web1, `cp /usr/bin/gossip present
-		sudo sed -i 's/^default_level = .*/default_level = "read"/' /etc/gossip/agent.d/00-cluster.hcl`) // as docs/upgrade.md says
-	w.installVersion(w.last, web1)
-	w.isOff("old")
-	w.await(web1, "! sudo ./present containers on", "too old")
-
-	w.installVersion(packageVersions(w.T, threeHosts)[0], web1)
-	w.run(web1, "sudo gossip containers on")
-	w.awaitAnswers("old", "stable")
+	for _, version := range []string{w.last, packageVersions(w.T, threeHosts)[0]} {
+		w.installVersion(version, web1)
+		w.await(web1, "systemctl is-active gossip-containers", "active")
+		w.keepsAnswers(time.Second, "old", "stable")
+	}
 }
