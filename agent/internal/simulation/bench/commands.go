@@ -116,6 +116,6 @@ func (c *cluster) importMany() error {
 	if err := c.run(c.agents[2], "kv import", file); err != nil {
 		return err
 	}
-	c.add("three agents: the command `kv import`, with 5,000 entries", "ms", relative(2, lastRelease), ms(time.Since(began)))
+	c.add("three agents: the command `kv import`, with 5,000 entries", "ms", relative(1.3, lastRelease), ms(time.Since(began)))
 	return nil
 }
