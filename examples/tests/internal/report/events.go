@@ -47,6 +47,8 @@ type result struct {
 
 func (r result) failed() bool { return r.Action == fail }
 
+func (r result) skippedUnexpectedly() bool { return r.Action == skip && !r.Expected }
+
 // running is a test or package that has not ended.
 type running struct {
 	output       strings.Builder

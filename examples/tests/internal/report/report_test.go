@@ -65,7 +65,7 @@ func TestRunsOfGo(t *testing.T) {
 	} {
 		file := filepath.Join(t.TempDir(), "results")
 		for args := range strings.SplitSeq(tt.commands, ";") {
-			if err := run(strings.Fields("go test -json -vet=off "+args), file, io.Discard); err != nil {
+			if _, err := run(exec.Command("go", strings.Fields("test -json -vet=off "+args)...), file, io.Discard); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -97,7 +97,7 @@ func TestFailureIsSavedWhenItIsPrinted(t *testing.T) {
 {"Action": "fail", "Test": "TestBad"}`
 	file := filepath.Join(t.TempDir(), "results")
 	var saved []result
-	err := run([]string{"echo", events}, file, onPrint(func() {
+	_, err := run(exec.Command("echo", events), file, onPrint(func() {
 		if saved == nil {
 			saved, _ = load(file)
 		}

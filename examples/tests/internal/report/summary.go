@@ -15,7 +15,7 @@ import (
 func summarize(w io.Writer, results []result, strict bool) bool {
 	byAction := map[string][]result{}
 	for _, r := range merge(results) {
-		if strict && r.Action == skip && !r.Expected {
+		if strict && r.skippedUnexpectedly() {
 			r.Action = fail
 			r.Output = "with CI=true, this test must not be skipped: " + reason(r)
 		}
@@ -44,7 +44,7 @@ func merge(results []result) []result {
 		switch {
 		case r.failed():
 			return 3
-		case r.Action == skip && !r.Expected:
+		case r.skippedUnexpectedly():
 			return 2
 		case r.Action == pass:
 			return 1
