@@ -5,7 +5,7 @@ version: "2"
 
 run:
   timeout: 10m
-  build-tags: [long, release]
+  build-tags: [long]
 
 linters:
   default: none

@@ -38,6 +38,7 @@ func main() {
 	version := flag.String("version", "", "`VERSION`, such as 1.2.3")
 	out := flag.String("out", "", "empty `DIRECTORY` for the files")
 	platforms := flag.String("platforms", allPlatforms, "comma-separated `LIST` of systems and architectures")
+	forTests := flag.Bool("for-tests", false, "omit the commit, its time and the text of the pages")
 	site := flag.Bool("site", false, "write only the manual, as web pages")
 	flag.Parse()
 
@@ -45,7 +46,7 @@ func main() {
 	if *site {
 		err = buildSite(root, *version, *out)
 	} else {
-		err = build(*version, *out, *platforms)
+		err = build(*version, *out, *platforms, *forTests)
 	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "release:", err)
@@ -53,12 +54,32 @@ func main() {
 	}
 }
 
-func build(version, out, platforms string) error {
+func build(version, out, platforms string, forTests bool) error {
 	r, err := newRelease(version, out)
 	if err != nil {
 		return err
 	}
-	return errors.Join(r.build(platforms), os.RemoveAll(r.work))
+	if forTests {
+		err = r.keepOnlyProduct()
+	}
+	if err == nil {
+		err = r.build(platforms)
+	}
+	return errors.Join(err, os.RemoveAll(r.work))
+}
+
+// keepOnlyProduct lets the files of the release change only with what a host can execute. A long run
+// then need not repeat its journeys after each commit, or after a change of a page that they do not
+// follow.
+func (r *release) keepOnlyProduct() error {
+	r.commit = strings.Repeat("0", 40)
+	r.time = time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC)
+	for i, e := range r.manual {
+		if strings.HasSuffix(e.name, ".md") || strings.HasPrefix(e.name, "docs/images/") {
+			r.manual[i].source = r.text("page")
+		}
+	}
+	return r.writeText("page", "A release for tests has no manual.\n")
 }
 
 // checkEmpty accepts a directory without files, or one that does not exist yet.

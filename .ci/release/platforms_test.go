@@ -16,7 +16,7 @@ func TestRelease(t *testing.T) {
 	var sums [2]string
 	for i := range sums {
 		out := t.TempDir()
-		check(t, build("1.2.3", out, "linux/"+runtime.GOARCH))
+		check(t, build("1.2.3", out, "linux/"+runtime.GOARCH, false))
 		text, err := os.ReadFile(filepath.Join(out, "SHA256SUMS"))
 		check(t, err)
 		sums[i] = string(text)

@@ -5,6 +5,11 @@ on:
     - cron: '17 2 * * *'
   workflow_dispatch:
   workflow_call:
+    inputs:
+      resume:
+        description: Skip the parts that have passed with the same inputs
+        type: boolean
+        required: true
 
 permissions:
   contents: read
@@ -18,6 +23,7 @@ jobs:
           - make test-hosts
           - make test-faults
           - make test-outside
+          - make test-nightly
     uses: ./.github/workflows/linux.yml
     with:
-      command: ${{ matrix.command }}
+      command: ${{ matrix.command }}${{ toJSON(inputs.resume) == 'false' && ' RESUME=0' || '' }}

@@ -27,18 +27,8 @@ jobs:
   long:
     needs: check
     uses: ./.github/workflows/nightly.yml
-
-  before-release:
-    needs: check
-    strategy:
-      fail-fast: false
-      matrix:
-        command:
-          - make test-release-faults
-          - make test-release-outside
-    uses: ./.github/workflows/linux.yml
     with:
-      command: ${{ matrix.command }}
+      resume: false
 
   build:
     needs: check
@@ -67,7 +57,7 @@ jobs:
 
   # Only this job may write, and only it has the secrets.
   publish:
-    needs: [test, long, before-release, build]
+    needs: [test, long, build]
     runs-on: ubuntu-24.04 # has gh and Docker
     timeout-minutes: 60
     environment: release

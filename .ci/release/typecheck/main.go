@@ -80,7 +80,7 @@ type listedPackage struct {
 
 // listPackages returns the packages and tests of the main modules, each after its dependencies.
 func listPackages(system, arch string) ([]listedPackage, error) {
-	list := exec.Command("go", "list", "-deps", "-test", "-tags=long,release",
+	list := exec.Command("go", "list", "-deps", "-test", "-tags=long",
 		"-json=ImportPath,Dir,GoFiles,ImportMap,DepOnly", "work")
 	list.Env = append(os.Environ(), "CGO_ENABLED=0", "GOOS="+system, "GOARCH="+arch)
 	list.Stderr = os.Stderr

@@ -87,7 +87,7 @@ func TestOutdatedJobs(t *testing.T) {
 	const clone = `export HOME=$PWD; unset ${!GIT_*}; git init -qb main origin
 		commit() { git -C "$HOME/origin" -c user.name=a -c user.email=a@example.com commit -q --allow-empty -m change; }
 		commit; git clone -q origin job; cd job`
-	lines := readGuide(t).find(t, application, "ls-remote").script
+	lines := findBlock(t, application, "ls-remote").script
 	manual.noteExecuted(lines)
 
 	for _, tt := range []struct {

@@ -190,7 +190,7 @@ func (c *cluster) ownImageAndUpgrade(image string) {
 // startAgentContainers follows the recipe on edge. web-1 also gets the handler of the page, and web-2
 // gets published ports in place of the host's network.
 func (c *cluster) startAgentContainers(image string) {
-	load := c.guide.find(c.T, containersPage, "docker load")
+	load := findBlock(c.T, containersPage, "docker load")
 	for _, host := range []string{web1, web2, edge} {
 		c.run(host, "sudo systemctl start docker")
 		c.await(host, load.script, load.output)

@@ -85,9 +85,13 @@ func parsePage(page, text string) (list []example) {
 
 type guide []example
 
-func readGuide(t *testing.T) (g guide) {
+func readGuide(t *testing.T) guide { return readPages(t, guidePages...) }
+
+// readPages returns the commands of some pages. A journey reads only those that it follows, so that a
+// change of another page does not repeat it.
+func readPages(t *testing.T, pages ...string) (g guide) {
 	t.Helper()
-	for _, page := range guidePages {
+	for _, page := range pages {
 		g = append(g, parsePage(page, readPage(t, page))...)
 	}
 	return g
@@ -115,11 +119,12 @@ func messages(t *testing.T) (list []string) {
 	return list
 }
 
-// find returns the first block of a page that contains the text.
-func (g guide) find(t *testing.T, page, text string) example {
+// findBlock returns the first block of a page that contains the text.
+func findBlock(t *testing.T, page, text string) example {
 	t.Helper()
+	g := readPages(t, page)
 	i := slices.IndexFunc(g, func(e example) bool {
-		return e.page == page && !e.inline && strings.Contains("\n"+e.script+"\n"+e.output, text)
+		return !e.inline && strings.Contains("\n"+e.script+"\n"+e.output, text)
 	})
 	if i < 0 {
 		t.Fatalf("docs/%s.md has no block with %q", page, text)
@@ -127,13 +132,9 @@ func (g guide) find(t *testing.T, page, text string) example {
 	return g[i]
 }
 
-// hasRecipe reports whether a script contains a block of the recipes. The other pages of the guide have
-// journeys that take no optional step.
-func (g guide) hasRecipe(script string) bool {
-	return slices.ContainsFunc(g, func(e example) bool {
-		isRecipe := e.page == recipes || e.page == deployRecipes
-		return isRecipe && !e.inline && strings.Contains(script, e.script)
-	})
+// hasBlockIn reports whether a script contains one of the blocks.
+func (g guide) hasBlockIn(script string) bool {
+	return slices.ContainsFunc(g, func(e example) bool { return !e.inline && strings.Contains(script, e.script) })
 }
 
 // missing returns the commands that are not part of an executed script.

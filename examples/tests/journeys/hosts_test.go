@@ -30,7 +30,7 @@ type cluster struct {
 	*testing.T
 	dir      string
 	packages string // the folder of the release
-	guide    guide
+	recipes  guide // the other pages of the guide have journeys that take no optional step
 	executed []string
 	printed  []string // the texts that commands have printed as expected
 	secret   string   // the invitation of the guide
@@ -38,7 +38,7 @@ type cluster struct {
 
 // boot starts fresh hosts, which have the packages of some folders. The first is the tested release.
 func boot(t *testing.T, releases []string) *cluster {
-	c := &cluster{T: t, dir: hosts.Boot(t, releases...), packages: releases[0], guide: readGuide(t)}
+	c := &cluster{T: t, dir: hosts.Boot(t, releases...), packages: releases[0], recipes: readPages(t, recipes, deployRecipes)}
 	t.Cleanup(func() {
 		if t.Failed() {
 			c.logs(allHosts...)
@@ -98,7 +98,7 @@ func (c *cluster) tryFor(limit time.Duration, host, script, want string) (string
 	c.executed = append(c.executed, script)
 	ctx, cancel := context.WithTimeout(context.Background(), limit)
 	defer cancel()
-	if c.guide.hasRecipe(script) {
+	if c.recipes.hasBlockIn(script) {
 		script = withoutGroup + script
 	}
 	out, err := expect(c.command(ctx, host, script), want)
@@ -141,7 +141,7 @@ func (c *cluster) await(host, script, want string) {
 // script returns the commands of the block that contains the text.
 func (c *cluster) script(page, text string) string {
 	c.Helper()
-	return c.guide.find(c.T, page, text).script
+	return findBlock(c.T, page, text).script
 }
 
 // follow runs the block that contains the text.
@@ -173,7 +173,7 @@ func (c *cluster) enter(page, text string, hosts ...string) (out string) {
 
 func (c *cluster) compare(page, text, out string) {
 	c.Helper()
-	if e := c.guide.find(c.T, page, text); !e.printed(out) {
+	if e := findBlock(c.T, page, text); !e.printed(out) {
 		c.Errorf("%s prints:\n%s\ndocs/%s.md shows:\n%s", e.script, out, page, e.output)
 	}
 }
@@ -181,7 +181,7 @@ func (c *cluster) compare(page, text, out string) {
 // observe repeats a block that changes nothing until it prints what the guide shows.
 func (c *cluster) observe(page, text, host string) {
 	c.Helper()
-	e := c.guide.find(c.T, page, text)
+	e := findBlock(c.T, page, text)
 	poll(c.T, func() error {
 		if out, _ := c.try(host, e.script, ""); !e.printed(out) {
 			return fmt.Errorf("%s prints:\n%s\ndocs/%s.md shows:\n%s", e.script, out, page, e.output)

@@ -36,6 +36,7 @@ func TestInvitations(t *testing.T) { runJourney(t, (*cluster).invitations) }
 // of this version and the last.
 func TestBuilds(t *testing.T) { runJourney(t, (*cluster).buildsJourney, lastVersion(t)) }
 
+func TestDeploysWithCompose1(t *testing.T) { runJourney(t, deployJourney(withCompose1)) }
 func TestDeploysWithCompose2(t *testing.T) { runJourney(t, deployJourney(withCompose2)) }
 func TestDeploysWithProgram(t *testing.T)  { runJourney(t, deployJourney(withProgram)) }
 
@@ -47,6 +48,8 @@ func TestRequests(t *testing.T)     { runJourney(t, apps(requestCases)) }
 func TestLongRequests(t *testing.T) { runJourney(t, apps(longRequestCases)) }
 func TestProjects(t *testing.T)     { runJourney(t, apps(projectCases)) }
 func TestInstalls(t *testing.T)     { runJourney(t, apps(installCases)) }
+
+func TestUpgradeAndBack(t *testing.T) { runJourney(t, (*cluster).upgradeAndBack, lastVersion(t)) }
 
 func TestOperations(t *testing.T) {
 	runJourney(t, (*cluster).operations, packageVersions(t, "upgrade")...)

@@ -13,6 +13,8 @@ var long bool
 // workDir has the builds that all journeys share.
 var workDir string
 
+var prepare = flag.Bool("prepare", false, "only fill the caches with all that the journeys build")
+
 func TestMain(m *testing.M) {
 	var err error
 	if workDir, err = os.MkdirTemp("", "gossip-journeys-"); err != nil {
@@ -21,28 +23,20 @@ func TestMain(m *testing.M) {
 	}
 	code := m.Run()
 	_ = os.RemoveAll(workDir)
-	// No test can make this check: it would have to wait for parallel tests, and take a place of one.
-	if code == 0 && allJourneysSelected() && !manual.report(os.Stdout) {
+
+	// In "make test-hosts", each journey has a process of its own.
+	if err := manual.save(os.Getenv("GOSSIP_TEST_NOTES")); err != nil {
+		fmt.Println(err)
 		code = 1
 	}
 	os.Exit(code)
 }
 
-func allJourneysSelected() bool {
-	for _, name := range []string{"test.run", "test.skip", "test.list"} {
-		if flag.Lookup(name).Value.String() != "" {
-			return false
-		}
-	}
-	return long
-}
-
 // runJourney runs a journey on fresh hosts, which have the packages of this tree and of the earlier
-// versions. Journeys mostly wait, so two processors are enough for -parallel 4.
+// versions. Journeys mostly wait, so two processors are enough for four at a time.
 func runJourney(t *testing.T, journey func(*cluster), earlier ...string) {
 	t.Cleanup(func() { manual.noteSkip(t) })
 	needRoot(t, "mmdebstrap", "unshare", "ip")
-	// All builds end before the first host boots, so the compiler starves no agent.
 	releases := []string{packages(t)}
 	for _, version := range earlier {
 		if version != packageVersions(t, threeHosts)[0] {
@@ -50,6 +44,12 @@ func runJourney(t *testing.T, journey func(*cluster), earlier ...string) {
 		}
 	}
 	check(t, buildTraffic())
+	// All builds end before the first host boots, so the compiler starves no agent. Journeys in
+	// processes of their own need an earlier run with -prepare for that.
+	if *prepare {
+		return
+	}
+
 	t.Parallel()
 	c := boot(t, releases)
 	journey(c)

@@ -24,7 +24,7 @@ const (
 	manualDir = "/usr/share/doc/gossip/"
 )
 
-var otherPackages = flag.String("packages", "", "take the journeys with the release in this absolute `folder`")
+var otherPackages = flag.String("packages", "", "take the journeys with the release in this `folder`")
 
 // buildRelease builds the files of a release from a checkout, for this architecture. It uses the Go
 // of the test, which "go test" puts first into PATH, and so shares its compiler cache.
@@ -45,7 +45,9 @@ var treeBuild struct {
 func packages(t *testing.T) string {
 	t.Helper()
 	if *otherPackages != "" {
-		return *otherPackages
+		dir, err := filepath.Abs(*otherPackages)
+		check(t, err)
+		return dir
 	}
 	dir, version := filepath.Join(workDir, "release"), packageVersions(t, threeHosts)[0]
 	treeBuild.once.Do(func() { treeBuild.err = buildRelease(root, version, dir) })

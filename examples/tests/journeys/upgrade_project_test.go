@@ -1,4 +1,4 @@
-//go:build long && release
+//go:build long
 
 package journeys
 
