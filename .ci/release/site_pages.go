@@ -137,11 +137,11 @@ func (b *book) pages() map[string]string {
 	return pages
 }
 
-// unsearched returns the pages that are not part of the guides or the reference. Schemas and examples have
-// many of the words of a question, and would hide the page that answers it.
+// unsearched returns the pages that are not part of the guides or the reference. Schemas, examples and the
+// steps for older versions have many of the words of a question, and would hide the page that answers it.
 func (b *book) unsearched() (pages []string) {
 	for _, page := range slices.Sorted(maps.Keys(b.pages())) {
-		inManual := within(page, "docs") && !forDevelopers.MatchString(page)
+		inManual := within(page, "docs") && !forDevelopers.MatchString(page) && page != "docs/upgrade-older.md"
 		if !inManual && path.Dir(page) != "." {
 			pages = append(pages, page)
 		}
