@@ -30,7 +30,7 @@ type cluster struct {
 	*testing.T
 	dir      string
 	packages string // the folder of the release
-	recipes  guide // the other pages of the guide have journeys that take no optional step
+	recipes  guide  // the other pages of the guide have journeys that take no optional step
 	executed []string
 	printed  []string // the texts that commands have printed as expected
 	secret   string   // the invitation of the guide

@@ -23,7 +23,7 @@ func (c *cluster) rejectedSettings() {
 	}
 }
 
-// rejectedDropIns upgrades each program while a drop-in gives it a file with a removed setting.
+// rejectedDropIns upgrades each program while a drop-in gives it a file with an unknown setting.
 func (c *cluster) rejectedDropIns() {
 	for _, p := range []struct{ unit, command, setting, cause string }{
 		{
@@ -32,7 +32,7 @@ func (c *cluster) rejectedDropIns() {
 		},
 		{
 			"gossip-lbsync", "gossip-lbsync run -config /etc/gossip/lbsync.hcl -config=/etc/gossip/own.hcl",
-			"service \"own\" {\n  guard {\n    flap {}\n  }\n}", "flap is no longer supported",
+			"service \"own\" {\n  guard {\n    flap {}\n  }\n}", "flap",
 		},
 	} {
 		dropIn := "/etc/systemd/system/" + p.unit + ".service.d/own.conf"

@@ -3,7 +3,6 @@
 package journeys
 
 import (
-	"os"
 	"path/filepath"
 	"testing"
 
@@ -31,18 +30,16 @@ sudo systemctl enable NetworkManager`
 func TestResolvers(t *testing.T) { runJourney(t, (*cluster).resolvers) }
 
 func (c *cluster) resolvers() {
-	text, err := os.ReadFile(filepath.Join(root, "docs", "reference/dns/resolvers.md"))
-	check(c.T, err)
-	page := guide(parsePage("dns", string(text)))
+	const page = "reference/dns/resolvers"
 	c.follow(threeHosts, "apt install -y ./gossip_", web1, web2)
 
 	c.run(web1, withoutStub)
 	c.await(web1, "! sudo gossip init -dns prod", "systemd-resolved without its stub")
-	c.run(web1, page.find(c.T, "dns", "DNSStubListener").script)
+	c.follow(page, "DNSStubListener", web1)
 	c.run(web1, "sudo gossip init -dns prod")
 	c.resolvesAcrossReboot(web1)
 
-	_, err = expect(hosts.Command(c.dir, "base", "network-manager"), "")
+	_, err := expect(hosts.Command(c.dir, "base", "network-manager"), "")
 	check(c.T, err)
 	c.upload(web2, filepath.Join(c.dir, "base.tar"), "/tmp/base.tar")
 	c.run(web2, withNetworkManager)
@@ -53,7 +50,7 @@ func (c *cluster) resolvers() {
 	c.await(web2, "! "+invite+"sudo gossip join -dns -", "NetworkManager")
 	c.run(web2, invite+"sudo gossip join -")
 	c.await(web2, "! gossip dns check", "docs/reference/dns/resolvers.md")
-	c.run(web2, page.find(c.T, "dns", "dns=dnsmasq").script)
+	c.follow(page, "dns=dnsmasq", web2)
 	c.resolvesAcrossReboot(web2)
 
 	// docs/reference/agent/services.md names this limit of external services, and the way around it.

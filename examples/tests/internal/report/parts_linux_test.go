@@ -219,7 +219,7 @@ func TestWhatAPartSees(t *testing.T) {
 	r := newLongRun(t)
 	for _, tt := range []struct {
 		name, part, change string
-		repeats bool
+		repeats            bool
 	}{
 		{"git, and a page", "git log -1", "echo more >>docs/unread.md", true},
 		{"git, and a commit", "git log -1", commit, true},
