@@ -1,9 +1,8 @@
 // Package compat compares the working tree with the releases in .ci/releases. It imports no package
 // of the product.
 //
-// Interfaces, mixed clusters and the way back are tested with the last release. The tests
-// TestStored* also read the data of the oldest release with the build tag long, and of all releases
-// with long and release.
+// Interfaces, mixed clusters and the way back are tested with the programs of the last release. With
+// the build tag long, the tree also reads the data of all releases, from testdata/stored.
 package compat
 
 import (
@@ -33,15 +32,14 @@ type build struct {
 	bin  string
 }
 
+// recorded reports whether a release has no programs here, but only its data in testdata/stored.
+func (b *build) recorded() bool { return b.bin == "" }
+
 var (
 	tree     *build
-	previous *build   // the last release
-	writers  []*build // the releases whose stored data this run reads, oldest first
+	previous *build // the last release
 
 	numbers []string // of all releases, oldest first
-
-	long        bool // the build tag long is set
-	allReleases bool // the build tags long and release are set
 )
 
 func TestMain(m *testing.M) {
@@ -75,28 +73,18 @@ func findBuilds() error {
 	if err != nil {
 		return err
 	}
-	lines := contentLines(string(list))
-	for i, line := range lines {
+	for _, line := range contentLines(string(list)) {
 		number, _, ok := strings.Cut(line, " ")
 		if !ok {
 			return fmt.Errorf(".ci/releases has the line %q; want NUMBER COMMIT", line)
 		}
 		numbers = append(numbers, number)
-		selected := i == len(lines)-1 || i == 0 && long || allReleases
-		if !selected {
-			continue
-		}
-		b, err := buildRelease(root, number)
-		if err != nil {
-			return err
-		}
-		writers = append(writers, b)
 	}
-	if len(writers) == 0 {
+	if len(numbers) == 0 {
 		return errors.New(".ci/releases lists no commit")
 	}
-	previous = writers[len(writers)-1]
-	return nil
+	previous, err = buildRelease(root, numbers[len(numbers)-1])
+	return err
 }
 
 // since reports whether a build is the release with this number, or later.

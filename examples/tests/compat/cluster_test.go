@@ -74,7 +74,6 @@ func (h *host) start(b *build) {
 		h.stop()
 	}
 	h.build = b
-	h.prepareRollback(b)
 	args := []string{"agent", "-config-file", h.configure()}
 	if h.configDir != "" {
 		args = append(args, "-config-dir", h.configDir)
@@ -86,16 +85,22 @@ func (h *host) start(b *build) {
 
 // changeAll stops all agents, and only then starts them with a build. So two builds never meet.
 func changeAll(b *build, hosts ...*host) {
+	stopAll(hosts)
 	var addresses []string
 	for _, h := range hosts {
-		h.stop()
+		h.start(b)
 		addresses = append(addresses, h.bind())
 	}
 	for _, h := range hosts {
-		h.start(b)
-	}
-	for _, h := range hosts {
 		h.await("members -status=alive", addresses...)
+	}
+}
+
+func stopAll(hosts []*host) {
+	for _, h := range hosts {
+		if h.stop != nil {
+			h.stop()
+		}
 	}
 }
 

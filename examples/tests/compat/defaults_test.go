@@ -17,11 +17,8 @@ func TestStatedDefaults(t *testing.T) {
 	guard(t, "stated-defaults", func(t *testing.T, b *build) surface {
 		s := surface{}
 		for name, help := range b.help(t) {
-			switch {
-			case strings.HasPrefix(name, lbsync):
+			if strings.HasPrefix(name, lbsync) {
 				name = lbsync // a flag has the same default in all commands
-			case name == "gossip dns":
-				name += " serve" // its options are those of that command
 			}
 			for _, m := range flagLine.FindAllStringSubmatch(help, -1) {
 				values := matches(`(?:\(default|;\s+default|without a TIME, at most) ([^)\n]+)`, m[0])

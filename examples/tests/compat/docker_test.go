@@ -12,7 +12,7 @@ import (
 const dockerSocket = "run/docker.sock"
 
 // serveDocker answers the observations of the installer. The containers have the release with which
-// the script sbin/docker has last run "up".
+// the script sbin/docker has last run "up". Another one is in containerFile, if that exists.
 func (h *installerHost) serveDocker() {
 	labels := func(name string) object {
 		return object{"com.docker.compose.service": name, "com.docker.compose.oneoff": "False"}
@@ -21,7 +21,17 @@ func (h *installerHost) serveDocker() {
 	mux.HandleFunc("GET /_ping", func(w http.ResponseWriter, _ *http.Request) { w.Header().Set("Api-Version", "1.41") })
 	mux.HandleFunc("GET /v1.41/events", func(http.ResponseWriter, *http.Request) {})
 	mux.HandleFunc("GET /v1.41/containers/json", func(w http.ResponseWriter, _ *http.Request) {
-		_ = json.NewEncoder(w).Encode([]object{{"Id": "web", "Labels": labels("web")}, {"Id": "worker", "Labels": labels("worker")}})
+		list := []object{{"Id": "web", "Labels": labels("web")}, {"Id": "worker", "Labels": labels("worker")}}
+		if _, err := os.Stat(filepath.Join(h.dir, containerFile)); err == nil {
+			list = append(list, object{"Id": "cache", "Names": []string{"/cache-1"}, "State": "running", "Labels": containerLabels})
+		}
+		_ = json.NewEncoder(w).Encode(list)
+	})
+	mux.HandleFunc("GET /v1.41/containers/cache/json", func(w http.ResponseWriter, r *http.Request) {
+		http.ServeFile(w, r, filepath.Join(h.dir, containerFile))
+	})
+	mux.HandleFunc("GET /v1.41/images/build-1/json", func(w http.ResponseWriter, _ *http.Request) {
+		_ = json.NewEncoder(w).Encode(object{})
 	})
 	mux.HandleFunc("GET /v1.41/containers/{id}/json", func(w http.ResponseWriter, r *http.Request) {
 		text, _ := os.ReadFile(filepath.Join(h.dir, "run/installs"))

@@ -15,12 +15,13 @@ import (
 )
 
 // The build changes while a deploy waits for its approval. All requests to its release fail.
-func TestStoredPlanAcceptsAllErrors(t *testing.T) {
-	storedSince(t, "0.9.0", func(t *testing.T, writer, reader *build) {
+func storedPlanAcceptsAllErrors(t *testing.T, writer, reader *build) {
+	fails := func(release, path string) bool { return release == "v2" && path == "/" }
+	hosts := written(t, writer, func() leftover {
 		hosts := newCluster(t, nil, writer, writer, writer)
 		driver, edge := hosts[0], hosts[1]
 		for _, h := range hosts[1:] {
-			h.addShopWithPages(func(release, path string) bool { return release == "v2" && path == "/" })
+			h.addShopWithPages(fails)
 			driver.await("resolve -short shop.service", h.ip)
 		}
 		driver.deploy(writer, "v1").ok(t)
@@ -32,21 +33,29 @@ func TestStoredPlanAcceptsAllErrors(t *testing.T) {
 		}
 		requests.Stop()
 		stopSync()
+		return leftover{hosts: hosts}
+	}).hosts
 
-		changeAll(reader, hosts...)
-		edge.syncShopProxy()
-		requests = edge.requestShop()
-		eventually(t, func() error { return driver.cli("rollout", "resume", shopKey).shows() })
-		driver.await("rollout status -format=json "+shopKey, `"state": "promoted"`)
-		if n := len(requests.Stop().Failures); n < 50 {
-			t.Errorf("only %d requests have failed under the second driver", n)
+	driver, edge := hosts[0], hosts[1]
+	if writer.recorded() {
+		for _, h := range hosts[1:] {
+			h.serveShop(fails)
 		}
-	})
+		edge.runShopProxy()
+	}
+	changeAll(reader, hosts...)
+	edge.syncShopProxy()
+	requests := edge.requestShop()
+	eventually(t, func() error { return driver.cli("rollout", "resume", shopKey).shows() })
+	driver.await("rollout status -format=json "+shopKey, `"state": "promoted"`)
+	if n := len(requests.Stop().Failures); n < 50 {
+		t.Errorf("only %d requests have failed under the second driver", n)
+	}
 }
 
 // The progress of a deploy says that requests still failed at its end. They do so with each release.
-func TestStoredFailedShare(t *testing.T) {
-	storedSince(t, "0.10.0", func(t *testing.T, writer, reader *build) {
+func storedFailedShare(t *testing.T, writer, reader *build) {
+	hosts := written(t, writer, func() leftover {
 		hosts := newCluster(t, nil, writer, writer)
 		h := hosts[0]
 		for _, member := range hosts {
@@ -61,32 +70,31 @@ func TestStoredFailedShare(t *testing.T) {
 			t.Fatalf("want the share of failed requests from %v", r)
 		}
 		stopSync()
+		return leftover{hosts: hosts}
+	}).hosts
 
-		changeAll(reader, hosts...)
-		h.await("rollout status -format=json "+shopKey, `"failed_share": 1`)
-	})
+	changeAll(reader, hosts...)
+	hosts[0].await("rollout status -format=json "+shopKey, `"failed_share": 1`)
 }
 
-// A job restarts the database just before its deploy. Only a client and a driver of this version wait
-// for that. With the others, the deploy starts at once, as it did.
+// A job restarts the database just before its deploy, which waits for that.
 func TestMixedDeployDuringAnOutage(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		client, driver *build
 		outage         time.Duration
-		code           int
 		want           string
 	}{
-		"restart":        {tree, tree, 8 * time.Second, 1, "shop keeps v1"},
-		"long outage":    {tree, tree, time.Hour, 1, "v2 is the release of shop, but requests still fail"},
-		"earlier driver": {tree, previous, time.Hour, 1, "v2 is the release of shop, but requests still fail"},
-		"earlier client": {previous, tree, time.Hour, 0, "Requests still fail"},
+		"restart":        {tree, tree, 8 * time.Second, "shop keeps v1"},
+		"long outage":    {tree, tree, time.Hour, "v2 is the release of shop, but requests still fail"},
+		"earlier driver": {tree, previous, time.Hour, "v2 is the release of shop, but requests still fail"},
+		"earlier client": {previous, tree, time.Hour, "v2 is the release of shop, but requests still fail"},
 	} {
 		parallel(t, name, func(t *testing.T) {
 			h := beginOutage(t, c.driver, c.outage)
 			r := h.deploy(c.client, "v2", "-watch=4s")
-			if r.code != c.code || !strings.Contains(r.stdout+r.stderr, c.want) {
-				t.Errorf("want the code %d and %q from %v", c.code, c.want, r)
+			if r.code != 1 || !strings.Contains(r.stdout+r.stderr, c.want) {
+				t.Errorf("want the code 1 and %q from %v", c.want, r)
 			}
 		})
 	}
@@ -156,8 +164,12 @@ func (h *host) startShopProxy() {
 		write(t, h.dir, name, values.Replace(read(t, own("testdata", name))))
 	}
 	h.build.run(t, h.dir, lbsync, "once", "-no-reload", "-config=shop-lbsync.hcl").ok(t)
-	daemon(t, h.dir, "env", "haproxy", "-W", "-S", h.dir+"/master.sock", "-f", "shop-haproxy.cfg", "-f", "backend.cfg")
-	awaitPage(t, h.shopURL()+"health")
+	h.runShopProxy()
+}
+
+func (h *host) runShopProxy() {
+	daemon(h.t, h.dir, "env", "haproxy", "-W", "-S", h.dir+"/master.sock", "-f", "shop-haproxy.cfg", "-f", "backend.cfg")
+	awaitPage(h.t, h.shopURL()+"health")
 }
 
 // syncShopProxy runs gossip-lbsync for that HAProxy, with the build of the agent.

@@ -61,7 +61,19 @@ func kindsFor(options string) []string {
 
 func newFront(t *testing.T, kind string, agent *build) front {
 	h, ip := newCluster(t, nil, agent)[0], newIP()
-	web, err := net.Listen("tcp", h.ip+":19005")
+	f := front{&balancer{t: t, dir: tempDir(t), http: ip + ":19004", hosts: []*host{h}}, kind, ip + ":19006"}
+	f.configure(ip, h.rpc())
+	head, _, _ := strings.Cut(read(t, f.dir, "lbsync.hcl"), `service "store"`)
+	write(t, f.dir, "lbsync.hcl", head)
+	must(t, os.Mkdir(f.dir+"/conf.d", 0o755))
+	f.serve()
+	return f
+}
+
+// serve starts the application, and the load balancer with the present files.
+func (f front) serve() {
+	t := f.t
+	web, err := net.Listen("tcp", f.hosts[0].ip+":19005")
 	must(t, err)
 	var protocols http.Protocols
 	protocols.SetHTTP1(true)
@@ -70,19 +82,13 @@ func newFront(t *testing.T, kind string, agent *build) front {
 	server.Start()
 	t.Cleanup(server.Close)
 
-	f := front{&balancer{t: t, dir: tempDir(t), http: ip + ":19004", hosts: []*host{h}}, kind, ip + ":19006"}
-	f.configure(ip, h.rpc())
-	head, _, _ := strings.Cut(read(t, f.dir, "lbsync.hcl"), `service "store"`)
-	write(t, f.dir, "lbsync.hcl", head)
-	must(t, os.Mkdir(f.dir+"/conf.d", 0o755))
-	if kind == "nginx" {
+	if f.kind == "nginx" {
 		daemon(t, f.dir, "env", "nginx", "-c", f.dir+"/nginx.conf")
 	} else {
 		daemon(t, f.dir, "env", "haproxy", "-W", "-S", f.dir+"/master.sock", "-p", f.dir+"/pid", "-f", f.dir+"/haproxy.cfg", "-f", f.dir+"/conf.d")
 		f.awaitFile("admin.sock")
 	}
 	f.awaitFile("pid")
-	return f
 }
 
 func (f front) init(b *build, options string) result {

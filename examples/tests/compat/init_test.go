@@ -1,35 +1,14 @@
 package compat
 
 import (
-	"errors"
-	"io/fs"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 )
 
 // What the init commands write by default must open in the previous release. So init may write a new
-// setting by default only one release after the programs have learned it. The one exception has a
-// step in docs/upgrade.md, which prepareRollback takes.
-// TestStoredInstaller requires the same of the units of 'service init'.
-
-// prepareRollback replaces the level discover, which only the tree knows, before another build starts.
-func (h *host) prepareRollback(b *build) {
-	h.t.Helper()
-	if b == tree || h.configDir == "" {
-		return
-	}
-	path := filepath.Join(h.configDir, "00-cluster.hcl")
-	text, err := os.ReadFile(path)
-	if errors.Is(err, fs.ErrNotExist) {
-		return
-	}
-	must(h.t, err)
-	if changed := strings.Replace(string(text), `default_level = "discover"`, `default_level = "read"`, 1); changed != string(text) {
-		must(h.t, os.WriteFile(path, []byte(changed), 0o600))
-	}
-}
+// setting by default only one release after the programs have learned it. storedInstaller requires the
+// same of the units of 'service init'.
 
 // An upgraded host keeps the settings of its first init, and so the rights of its users.
 func TestUpgradeKeepsSettingsOfInit(t *testing.T) {
@@ -53,7 +32,6 @@ func TestInitOpensInPreviousRelease(t *testing.T) {
 		for name, options := range services {
 			h.cli(strings.Fields(command+options+" "+name)...).ok(t, `"changed": true`)
 		}
-		h.prepareRollback(previous)
 		h.client(previous, "agent", "-check", "-config-dir", h.configDir).ok(t)
 		h.start(previous)
 		h.awaitReady()
@@ -66,80 +44,65 @@ func TestInitOpensInPreviousRelease(t *testing.T) {
 	second.setUp(previous, "join", "-format=json", "@agent.d/invitation").ok(t, `"changed": false`)
 }
 
-// TestStoredLbsyncInit runs one build on the files that init of the other has written.
-func TestStoredLbsyncInit(t *testing.T) {
-	storedSince(t, "0.4.0", func(t *testing.T, writer, reader *build) {
-		for _, kind := range balancerKinds {
-			parallel(t, kind, func(t *testing.T) {
-				f := newFront(t, kind, writer)
-				f.init(writer, "").ok(t)
-				f.takeOver(reader, "")
-				if reader == previous && kind == "nginx" { // it takes the new lines for edits
-					before := f.frontends()
-					if got := f.init(reader, "-host=web.test"); !strings.Contains(got.stderr, "that line was edited") {
-						t.Errorf("got %v", got)
-					}
-					same(t, "the site", before, f.frontends())
-					return
-				}
-				f.init(reader, "-host=web.test").ok(t)
-				f.await(surface{"application X-Forwarded-For": clientIP, "application X-Forwarded-Proto": "http", "application X-Real-Ip": ""})
-			})
-		}
-	})
+// storedLbsyncInit runs one build on the files that init of the other has written.
+func storedLbsyncInit(t *testing.T, writer, reader *build) {
+	for _, kind := range balancerKinds {
+		parallel(t, kind, func(t *testing.T) {
+			f := writtenFront(t, writer, kind, "").front
+			f.takeOver(writer, reader, "")
+			f.init(reader, "-host=web.test").ok(t)
+			f.await(surface{"application X-Forwarded-For": clientIP, "application X-Forwarded-Proto": "http", "application X-Real-Ip": ""})
+		})
+	}
 }
 
-// TestStoredLbsyncInitRemove requires that the tree recognises each line that a release has written.
-// The previous release may leave what it takes for edits, and the global limits for gRPC.
-func TestStoredLbsyncInitRemove(t *testing.T) {
-	storedSince(t, "0.5.0", func(t *testing.T, writer, reader *build) {
-		for options, since := range map[string]string{
-			"": "0.5.0",
-			"-host=web.test -trusted-proxy=" + proxyIP: "0.6.0",
-			"-mode=tcp":  "0.6.0",
-			"-mode=grpc": "0.10.0",
-		} {
-			if !writer.since(since) {
-				continue
-			}
-			for _, kind := range kindsFor(options) {
-				parallel(t, kind+options, func(t *testing.T) {
-					f := newFront(t, kind, writer)
-					before := f.frontends()
-					f.init(writer, options).ok(t)
-					stop := f.takeOver(reader, options)
-					stop()
-					out := f.init(reader, "-remove").ok(t)
-					switch {
-					case reader == previous && strings.Contains(out, "edited lines"):
-						f.await(surface{"status": "200"})
-						return
-					case reader == previous && options == "-mode=grpc":
-						if text := f.frontends(); strings.Contains(text, "default_backend web") {
-							t.Errorf("the frontend remains:\n%s", text)
-						}
-						return
-					}
-					same(t, "the configuration", before, f.frontends())
-					if text := read(t, f.dir, "lbsync.hcl"); strings.Contains(text, "target ") {
-						t.Errorf("the target remains:\n%s", text)
-					}
-				})
-			}
+// storedLbsyncInitRemove requires that one build recognises each line that the other has written.
+func storedLbsyncInitRemove(t *testing.T, writer, reader *build) {
+	for _, c := range []struct{ name, options, since string }{
+		{"port", "", "0.5.0"},
+		{"name", "-host=web.test -trusted-proxy=" + proxyIP, "0.6.0"},
+		{"tcp", "-mode=tcp", "0.6.0"},
+		{"grpc", "-mode=grpc", "0.10.0"},
+	} {
+		if !writer.since(c.since) {
+			continue
 		}
+		for _, kind := range kindsFor(c.options) {
+			parallel(t, c.name+","+kind, func(t *testing.T) {
+				l := writtenFront(t, writer, kind, c.options)
+				f := l.front
+				stop := f.takeOver(writer, reader, c.options)
+				stop()
+				f.init(reader, "-remove").ok(t)
+				same(t, "the configuration", noted[string](t, l, "blank"), f.frontends())
+				if text := read(t, f.dir, "lbsync.hcl"); strings.Contains(text, "target ") {
+					t.Errorf("the target remains:\n%s", text)
+				}
+			})
+		}
+	}
+}
+
+// writtenFront returns a front after its init. The note "blank" has its frontends from before.
+func writtenFront(t *testing.T, writer *build, kind, options string) leftover {
+	return written(t, writer, func() leftover {
+		f := newFront(t, kind, writer)
+		blank := f.frontends()
+		f.init(writer, options).ok(t)
+		return leftover{front: f, notes: object{"blank": blank}}
 	})
 }
 
 // takeOver starts the agent and the daemon of a build. It then repeats init, as tools do that
-// configure hosts. That changes only what docs/upgrade.md repairs in this way.
-func (f front) takeOver(b *build, options string) (stop func()) {
+// configure hosts. That changes only what the manual repairs in this way, in files from before 0.11.0.
+func (f front) takeOver(writer, b *build, options string) (stop func()) {
 	before := f.frontends() + read(f.t, f.dir, "lbsync.hcl")
 	changeAll(b, f.hosts...)
 	f.cli(b, "check -live").ok(f.t)
 	stop = f.start(b)
 	f.init(b, options).ok(f.t)
 	f.await(surface{"status": "200"})
-	if repairs := b == tree && (options == "" || options == "-mode=grpc"); repairs {
+	if repairs := !writer.since("0.11.0") && (options == "" || options == "-mode=grpc"); repairs {
 		f.init(b, options).ok(f.t, "Nothing to change")
 	} else {
 		same(f.t, "the configuration", before, f.frontends()+read(f.t, f.dir, "lbsync.hcl"))

@@ -60,12 +60,18 @@ func newRoot(t *testing.T) string {
 }
 
 func newInstallerHost(t *testing.T, b *build) *installerHost {
-	h := &installerHost{host: blankHost(t, "n1")}
+	h := blankHost(t, "n1")
 	h.dir, h.configDir, h.sandboxed = newRoot(t), "/"+filepath.Dir(handlerFile), true
 	write(t, h.dir+h.configDir, "addresses.json", encode(t, object{"bind": h.bind(), "rpc_addr": h.rpc()}))
-	h.serveDocker()
-	h.change(b)
+	installer := serveInstaller(h)
+	installer.change(b)
+	return installer
+}
 
+// serveInstaller listens on the sockets of Docker and of the installer.
+func serveInstaller(on *host) *installerHost {
+	t, h := on.t, &installerHost{host: on}
+	h.serveDocker()
 	socket, err := net.ListenUnix("unix", &net.UnixAddr{Name: filepath.Join(h.dir, shopSocket)})
 	must(t, err)
 	var serving sync.WaitGroup
@@ -141,72 +147,110 @@ func (h *installerHost) requireInstalls(want string) {
 	}
 }
 
-// TestStoredInstaller runs one build on the record, the units and the handler file of the other. If it did
+// storedInstaller runs one build on the record, the units and the handler file of the other. If it did
 // not recognise them, an upgrade of gossip would restart the application.
-func TestStoredInstaller(t *testing.T) {
+func storedInstaller(t *testing.T, writer, reader *build) {
 	requireSandbox(t)
-	storedSince(t, "0.5.0", func(t *testing.T, writer, reader *build) {
-		parallel(t, "run", func(t *testing.T) { tryInstaller(t, writer, reader, "-run=/var/lib/shop/install") })
-		parallel(t, "compose", func(t *testing.T) {
-			h := tryInstaller(t, writer, reader, "-check=/healthz", "-compose=/var/lib/shop/compose.yaml")
-			// Only the record says that an install has pulled v1.
-			same(t, "the images", "[v2 v3 v4]", fmt.Sprint(matches(`shop:(\w+)`, h.files("var/lib/images"))))
-			same(t, "the file .env", "RELEASE=v4\n", read(t, h.dir, "var/lib/shop/.env"))
-		})
+	parallel(t, "run", func(t *testing.T) { tryInstaller(t, writer, reader, "-run=/var/lib/shop/install") })
+	parallel(t, "compose", func(t *testing.T) {
+		h := tryInstaller(t, writer, reader, "-check=/healthz -compose=/var/lib/shop/compose.yaml")
+		// Only the record says that an install has pulled v1.
+		same(t, "the images", "[v2 v3 v4]", fmt.Sprint(matches(`shop:(\w+)`, h.files("var/lib/images"))))
+		same(t, "the file .env", "RELEASE=v4\n", read(t, h.dir, "var/lib/shop/.env"))
 	})
 }
 
-func tryInstaller(t *testing.T, writer, reader *build, options ...string) *installerHost {
-	h := newInstallerHost(t, writer)
-	setUp := func(options ...string) result {
-		return h.cli(append([]string{"service", "init", "shop", "-format=json"}, options...)...)
-	}
-	options = append(options, "-port=19004")
-	blank := h.files("etc")
-	setUp(options...).ok(t, `"changed": true`)
-	same(t, "the socket", "[/"+shopSocket+"]", fmt.Sprint(matches(`ListenStream=(.*)`, read(t, h.dir, socketUnit))))
-	h.handle(writer, "v1").ok(t)
-	h.handle(writer, "v2").ok(t)
-	h.deploy(writer, "v3").ok(t)
-	before := h.files("etc", "var/lib")
+func tryInstaller(t *testing.T, writer, reader *build, options string) *installerHost {
+	options += " -port=19004"
+	l := written(t, writer, func() leftover {
+		h := newInstallerHost(t, writer)
+		blank := h.files("etc")
+		h.setUpShop(options).ok(t, `"changed": true`)
+		same(t, "the socket", "[/"+shopSocket+"]", fmt.Sprint(matches(`ListenStream=(.*)`, read(t, h.dir, socketUnit))))
+		h.handle(writer, "v1").ok(t)
+		h.handle(writer, "v2").ok(t)
+		h.deploy(writer, "v3").ok(t)
+		return leftover{installer: h, notes: object{"blank": blank}}
+	})
 
+	h := l.installer
+	before := h.files("etc", "var/lib")
 	h.change(reader)
 	h.await("resolve -short shop.service", h.ip)
 	h.handle(reader, "v3").ok(t)
 	h.requireInstalls("v1 v2 v3")
 	// Tools that configure hosts repeat the command. Without options, it reads them from the unit.
-	setUp(options...).ok(t, `"changed": false`, `"release": "v3"`)
-	setUp().ok(t, `"changed": false`, `"release": "v3"`)
+	h.setUpShop(options).ok(t, `"changed": false`, `"release": "v3"`)
+	h.setUpShop("").ok(t, `"changed": false`, `"release": "v3"`)
 	same(t, "the files", before, h.files("etc", "var/lib"))
 
 	h.deploy(reader, "v4").ok(t)
-	setUp("-reinstall", "-min-healthy=0").ok(t, `"installs": true`)
+	h.setUpShop("-reinstall -min-healthy=0").ok(t, `"installs": true`)
 	h.requireInstalls("v1 v2 v3 v4 v4")
 
-	setUp("-remove").ok(t, `"changed": true`)
-	same(t, "the files without the service", blank, h.files("etc"))
+	h.setUpShop("-remove").ok(t, `"changed": true`)
+	same(t, "the files without the service", noted[string](t, l, "blank"), h.files("etc"))
 	return h
 }
 
-// After half an install, the return to the last release must not be skipped.
-func TestStoredHalfInstall(t *testing.T) {
+// Only the record says which build each tag has named, and that the release has lacked no variable.
+func storedBuilds(t *testing.T, writer, reader *build) {
 	requireSandbox(t)
-	storedSince(t, "0.5.0", func(t *testing.T, writer, reader *build) {
-		for name, option := range map[string]string{"run": "-run=/var/lib/shop/install", "compose": "-compose=/var/lib/shop/compose.yaml"} {
-			parallel(t, name, func(t *testing.T) {
+	const images, compose = "var/lib/images/shop:", "var/lib/shop/compose.yaml"
+	h := written(t, writer, func() leftover {
+		h := newInstallerHost(t, writer)
+		h.setUpShop("-port=19004 -compose=/" + compose).ok(t)
+		for _, tag := range []string{"v1", "v2"} {
+			write(t, h.dir, images+tag, "first-"+tag)
+			h.deploy(writer, tag).ok(t)
+		}
+		return leftover{installer: h}
+	}).installer
+
+	for _, tag := range []string{"v1", "v2"} {
+		write(t, h.dir, images+tag, "second-"+tag)
+	}
+	h.change(reader)
+	h.await("resolve -short shop.service", h.ip)
+	refuses := func(release, cause string) {
+		t.Helper()
+		if r := h.deploy(reader, release); r.code != 1 || !strings.Contains(r.stdout+r.stderr, cause) {
+			t.Errorf("want %q from %v", cause, r)
+		}
+	}
+	refuses("v2", "another build")
+
+	// This comes before the reader's first install, which records the variables again.
+	original, id := read(t, h.dir, compose), decode[struct{ ID string }](t, h.cli("rollout", "status", "-format=json", shopKey).ok(t)).ID
+	write(t, h.dir, compose, original+"    environment: [\"A=${UNSET}\"]\n")
+	refuses("v3", "a variable that is not set")
+	write(t, h.dir, compose, original)
+
+	h.cli("deploy", "shop", "-undo", "-id", id).ok(t)
+	same(t, "the build of v1", "first-v1", read(t, h.dir, images+"v1"))
+	h.requireInstalls("v1 v2 v1")
+}
+
+// After half an install, the return to the last release must not be skipped.
+func storedHalfInstall(t *testing.T, writer, reader *build) {
+	requireSandbox(t)
+	for name, option := range map[string]string{"run": "-run=/var/lib/shop/install", "compose": "-compose=/var/lib/shop/compose.yaml"} {
+		parallel(t, name, func(t *testing.T) {
+			h := written(t, writer, func() leftover {
 				h := newInstallerHost(t, writer)
 				h.cli("service", "init", "shop", "-port=19004", option).ok(t)
 				h.handle(writer, "v1").ok(t)
 				if r := h.handle(writer, "bad"); r.code != 1 || !strings.Contains(r.stderr, "no such release") {
 					t.Errorf("want the error of the install from %v", r)
 				}
+				return leftover{installer: h}
+			}).installer
 
-				h.change(reader)
-				h.handle(reader, "v1").ok(t)
-				h.requireInstalls("v1 bad v1")
-			})
-		}
-	})
+			h.change(reader)
+			h.handle(reader, "v1").ok(t)
+			h.requireInstalls("v1 bad v1")
+		})
+	}
 }
 
 // A handler that has started before a change of the package meets the installer of the other build.

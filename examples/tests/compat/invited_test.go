@@ -2,7 +2,6 @@ package compat
 
 import (
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -111,22 +110,27 @@ func TestMixedInvitations(t *testing.T) {
 }
 
 // The file "founder" lets the first agent found the cluster.
-func TestStoredFounder(t *testing.T) {
-	storedSince(t, "0.4.0", func(t *testing.T, writer, reader *build) {
+func storedFounder(t *testing.T, writer, reader *build) {
+	h := written(t, writer, func() leftover {
 		h := blankHost(t, "n1")
 		h.setUp(writer, "init", "prod").ok(t)
-		h.start(reader)
-		h.awaitReady()
-		h.setUp(reader, "init", "-format=json", "prod").ok(t, `"changed": false`)
-	})
+		return leftover{hosts: []*host{h}}
+	}).hosts[0]
+
+	before := read(t, h.configDir, "00-cluster.hcl")
+	h.start(reader)
+	h.awaitReady()
+	h.setUp(reader, "init", "-format=json", "prod").ok(t, `"changed": false`)
+	same(t, "the settings", before, read(t, h.configDir, "00-cluster.hcl"))
 }
 
-// TestStoredInvitations lets one build write each file and text of a set-up, and the other one use it.
-func TestStoredInvitations(t *testing.T) {
-	storedSince(t, "0.4.0", func(t *testing.T, writer, reader *build) {
+// storedInvitations lets one build write each file and text of a set-up, and the other one use it.
+func storedInvitations(t *testing.T, writer, reader *build) {
+	l := written(t, writer, func() leftover {
 		first := found(t, "n1", "prod", writer)
-		f := fleetOf(t, first, first.invite("n2", writer))
-		id, invitation := first.storeID(), first.cli("invite").ok(t)
+		l := fleetOf(t, first, first.invite("n2", writer)).leftover()
+		invitation := first.cli("invite").ok(t)
+		l.notes["id"], l.notes["invitation"] = first.storeID(), invitation
 		prepared := blankHost(t, "n3")
 		prepared.setUp(writer, "join", invitation).ok(t)
 
@@ -135,52 +139,59 @@ func TestStoredInvitations(t *testing.T) {
 		moved.cli("kv", "put", keyPrefix+"staging", "text").ok(t)
 		moved.stop()
 		moved.setUp(writer, "join", "-move", invitation).ok(t)
-
-		// Hosts that have had the entries once need no founding after all were down.
-		changeAll(reader, f.hosts...)
-		f.check()
-		same(t, "the ID of the store", id, first.storeID())
-
-		late := blankHost(t, "n5")
-		late.setUp(reader, "join", invitation).ok(t)
-		for _, h := range []*host{prepared, moved, late} {
-			h.start(reader)
-			f.hosts = append(f.hosts, h)
-		}
-		f.check()
-		saved, err := filepath.Glob(moved.dir + "/data/*/entries-*.json")
-		if err != nil || len(saved) != 1 || !strings.Contains(read(t, saved[0]), keyPrefix+"staging") {
-			t.Errorf("want one file with the old entries, got %v, %v", saved, err)
-		}
+		l.hosts = append(l.hosts, prepared, moved)
+		return l
 	})
+
+	// Hosts that have had the entries once need no founding after all were down.
+	f, prepared, moved := notedFleet(t, l, l.hosts[0], l.hosts[1]), l.hosts[2], l.hosts[3]
+	changeAll(reader, f.hosts...)
+	f.check()
+	same(t, "the ID of the store", noted[string](t, l, "id"), f.hosts[0].storeID())
+
+	late := blankHost(t, "n5")
+	late.setUp(reader, "join", noted[string](t, l, "invitation")).ok(t)
+	for _, h := range []*host{prepared, moved, late} {
+		h.start(reader)
+		f.hosts = append(f.hosts, h)
+	}
+	f.check()
+	saved, err := filepath.Glob(moved.dir + "/data/*/entries-*.json")
+	if err != nil || len(saved) != 1 || !strings.Contains(read(t, saved[0]), keyPrefix+"staging") {
+		t.Errorf("want one file with the old entries, got %v, %v", saved, err)
+	}
 }
 
 // An agent that has never had the entries of its cluster must still wait after a change of its build.
-func TestStoredWaitingAgent(t *testing.T) {
-	storedSince(t, "0.4.0", func(t *testing.T, writer, reader *build) {
+func storedWaitingAgent(t *testing.T, writer, reader *build) {
+	startWaiting := func(h *host, b *build) {
+		h.start(b)
+		if r := h.cli("kv", "put", "app/a", "text"); r.code == 0 {
+			t.Errorf("%s has founded the cluster by itself: %v", b.name, r)
+		}
+	}
+	h := written(t, writer, func() leftover {
 		h := blankHost(t, "n1")
 		invitation := h.client(writer, "invite", "-new=prod", "-seed", h.bind()).ok(t)
 		h.settings["invitation_file"] = write(t, h.dir, "invitation", invitation)
-		for _, b := range []*build{writer, reader} {
-			h.start(b)
-			if r := h.cli("kv", "put", "app/a", "text"); r.code == 0 {
-				t.Errorf("%s has founded the cluster by itself: %v", b.name, r)
-			}
-		}
-		h.cli("cluster", "found", "-format=json").ok(t, `"founded": true`)
-		h.cli("kv", "put", "app/a", "text").ok(t)
-	})
+		startWaiting(h, writer)
+		return leftover{hosts: []*host{h}}
+	}).hosts[0]
+
+	startWaiting(h, reader)
+	h.cli("cluster", "found", "-format=json").ok(t, `"founded": true`)
+	h.cli("kv", "put", "app/a", "text").ok(t)
 }
 
 // restrictions are a protected key, and tokens of the cluster.
-type restrictions struct{ key, scoped, revoked string }
+type restrictions struct{ Key, Scoped, Revoked string }
 
 func (h *host) restrict(name string) restrictions {
 	h.t.Helper()
-	r := restrictions{key: "protected/" + name}
-	h.cli("kv", "put", "-protect", r.key, "v1").ok(h.t)
-	r.scoped = h.cli("token", "new", "-level=read", "-expires=24h", "-key", r.key, name).ok(h.t)
-	r.revoked = h.cli("token", "new", name+"-revoked").ok(h.t)
+	r := restrictions{Key: "protected/" + name}
+	h.cli("kv", "put", "-protect", r.Key, "v1").ok(h.t)
+	r.Scoped = h.cli("token", "new", "-level=read", distantExpiry, "-key", r.Key, name).ok(h.t)
+	r.Revoked = h.cli("token", "new", name+"-revoked").ok(h.t)
 	h.cli("token", "rm", name+"-revoked").ok(h.t)
 	return r
 }
@@ -188,11 +199,11 @@ func (h *host) restrict(name string) restrictions {
 // require checks that a ready agent enforces them.
 func (r restrictions) require(h *host) {
 	h.t.Helper()
-	h.cli("kv", "get", "-rpc-auth", r.scoped, r.key).ok(h.t, "v1")
+	h.cli("kv", "get", "-rpc-auth", r.Scoped, r.Key).ok(h.t, "v1")
 	for line, cause := range map[string]string{
-		"kv put " + r.key + " v2":             "protected",
-		"kv ls -rpc-auth " + r.scoped + " o/": "token",
-		"members -rpc-auth " + r.revoked:      "token",
+		"kv put " + r.Key + " v2":             "protected",
+		"kv ls -rpc-auth " + r.Scoped + " o/": "token",
+		"members -rpc-auth " + r.Revoked:      "token",
 	} {
 		if got := h.cli(strings.Fields(line)...); got.code == 0 || !strings.Contains(got.stderr, cause) {
 			h.t.Errorf("%s: want a refusal with %q from %v", h.name, cause, got)
@@ -201,37 +212,53 @@ func (r restrictions) require(h *host) {
 }
 
 // The agent is alone and is killed, so that only its file has them.
-func TestStoredProtectionsAndClusterTokens(t *testing.T) {
-	storedSince(t, "0.4.0", func(t *testing.T, writer, reader *build) {
+func storedProtectionsAndClusterTokens(t *testing.T, writer, reader *build) {
+	view := func(h *host) any {
+		return []any{
+			h.view("token ls -format=json", "deployer"),
+			h.view("kv protect -list -format=json", "protected/deployer", "protected/missing"),
+		}
+	}
+	l := written(t, writer, func() leftover {
 		h := found(t, "n1", "prod", writer)
 		r := h.restrict("deployer")
 		h.cli("kv", "protect", "protected/missing").ok(t)
 		h.cli("kv", "put", "-protect", "released", "v1").ok(t)
 		h.cli("kv", "unprotect", "released").ok(t)
-		view := func() any {
-			return []any{
-				h.view("token ls -format=json", "deployer"),
-				h.view("kv protect -list -format=json", r.key, "protected/missing"),
-			}
-		}
-		before, entries, export := view(), h.view("kv export"), h.cli("kv", "export").ok(t)
+		write(t, h.dir, "export", h.cli("kv", "export").ok(t))
+		notes := object{"restrictions": r, "lists": view(h), "entries": h.view("kv export")}
 		h.kill()
-		h.start(reader)
-		h.awaitReady()
-		keeps(t, "the tokens and protected keys", before, view())
-		r.require(h)
-		h.cli("kv", "put", "released", "v2").ok(t)
-
-		empty := newCluster(t, nil, reader)[0]
-		empty.cli("kv", "import", write(t, empty.dir, "export", export)).ok(t)
-		keeps(t, "the imported export", entries, empty.view("kv export"))
+		return leftover{hosts: []*host{h}, notes: notes}
 	})
+
+	h := l.hosts[0]
+	h.start(reader)
+	h.awaitReady()
+	keeps(t, "the tokens and protected keys", noted[any](t, l, "lists"), view(h))
+	noted[restrictions](t, l, "restrictions").require(h)
+	h.cli("kv", "put", "released", "v2").ok(t)
+
+	empty := newCluster(t, nil, reader)[0]
+	empty.cli("kv", "import", h.dir+"/export").ok(t)
+	keeps(t, "the imported export", noted[any](t, l, "entries"), empty.view("kv export"))
 }
 
-// TestStoredBackups rebuilds a lost cluster from the backup of the other build.
-func TestStoredBackups(t *testing.T) {
-	storedSince(t, "0.4.0", func(t *testing.T, writer, reader *build) {
-		lost := found(t, "n1", "prod", writer)
+// storedBackups rebuilds a lost cluster from the backup of the other build.
+func storedBackups(t *testing.T, writer, reader *build) {
+	view := func(h *host) any {
+		parts := object{
+			"store":   h.storeID(),
+			"entries": h.view("kv export", "flagged", "_failover/", "_external/"),
+			"tokens":  h.view("token ls -format=json", "deployer"),
+			"keys":    h.view("keys ls -format=json").(object)["keys"],
+		}
+		if writer.since("0.5.0") { // earlier backups lack the versions of entries
+			parts["versions"] = h.view("kv get -format=json flagged", `"version"`)
+		}
+		return parts
+	}
+	l := written(t, writer, func() leftover {
+		lost, dir := found(t, "n1", "prod", writer), tempDir(t)
 		r := lost.restrict("deployer")
 		for _, line := range []string{
 			"kv put app/ü @" + write(t, lost.dir, "value", "\x00\xff\n"),
@@ -242,41 +269,32 @@ func TestStoredBackups(t *testing.T) {
 			"failover set web -to=us,ap -min-healthy=2",
 			"service register -external=rds-1 -name=sql -address=127.0.0.2 -port=19007",
 			"keys install " + newKey(),
+			"backup " + dir + "/backup",
 		} {
 			lost.cli(strings.Fields(line)...).ok(t)
 		}
-		view := func(h *host) any {
-			parts := object{
-				"store":   h.storeID(),
-				"entries": h.view("kv export", "flagged", "_failover/", "_external/"),
-				"tokens":  h.view("token ls -format=json", "deployer"),
-				"keys":    h.view("keys ls -format=json").(object)["keys"],
-			}
-			if writer.since("0.5.0") { // earlier backups lack the versions of entries
-				parts["versions"] = h.view("kv get -format=json flagged", `"version"`)
-			}
-			return parts
-		}
-		file := filepath.Join(tempDir(t), "backup")
-		lost.cli("backup", file).ok(t)
-		before, invitation := view(lost), lost.cli("invite").ok(t)
-		lost.stop()
-		must(t, os.RemoveAll(lost.dir+"/data"))
-
-		h := blankHost(t, "new-1")
-		h.setUp(reader, "restore", "-yes", file).ok(t)
-		h.start(reader)
-		h.cli("restore", "-found", "-yes", file).ok(t)
-		h.awaitReady()
-		keeps(t, "the cluster", before, view(h))
-		r.require(h)
-
-		// Old invitations stay valid, and the next backup replaces the old one.
-		late := blankHost(t, "new-2")
-		late.setUp(reader, "join", "-seed", h.bind(), invitation).ok(t)
-		late.start(reader)
-		late.awaitReady()
-		r.require(late)
-		h.cli("backup", file).ok(t)
+		defer lost.stop()
+		return leftover{dir: dir, notes: object{"restrictions": r, "cluster": view(lost), "invitation": lost.cli("invite").ok(t)}}
 	})
+
+	h, file, r := blankHost(t, "new-1"), l.dir+"/backup", noted[restrictions](t, l, "restrictions")
+	h.setUp(reader, "restore", "-yes", file).ok(t)
+	h.start(reader)
+	h.cli("restore", "-found", "-yes", file).ok(t)
+	h.awaitReady()
+	keeps(t, "the cluster", noted[any](t, l, "cluster"), view(h))
+	r.require(h)
+
+	// Old invitations stay valid, and the next backup replaces the old one.
+	late := blankHost(t, "new-2")
+	late.setUp(reader, "join", "-seed", h.bind(), noted[string](t, l, "invitation")).ok(t)
+	late.start(reader)
+	late.awaitReady()
+	r.require(late)
+	deletion := func() string { return decode[struct{ Deleted map[string]string }](t, read(t, file)).Deleted["deleted"] }
+	before := deletion()
+	h.cli("backup", file).ok(t)
+	if writer.since("0.11.0") {
+		same(t, "the versions of the deletion", before, deletion())
+	}
 }

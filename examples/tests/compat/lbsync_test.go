@@ -2,6 +2,8 @@ package compat
 
 import (
 	"fmt"
+	"io"
+	"net"
 	"os"
 	"os/exec"
 	"slices"
@@ -26,12 +28,30 @@ func newBalancer(t *testing.T, agents *build, weights ...int) *balancer {
 		lb.hosts[0].await("members", tag)
 	}
 	lb.configure(ip, lb.hosts[0].rpc())
-	must(t, exec.Command("mkfifo", lb.dir+"/restart").Run())
-	daemon(t, lb.dir, "sh", "twemproxy")
 	write(t, lb.dir, "backend.cfg", "")
+	lb.serve()
+	return lb
+}
+
+// serve starts HAProxy and twemproxy with the present files.
+func (lb *balancer) serve() {
+	t := lb.t
+	ip, _, _ := strings.Cut(lb.http, ":")
+	must(t, exec.Command("mkfifo", lb.dir+"/restart").Run())
+	daemon(t, lb.dir, "env", "sh", "twemproxy", ip)
 	daemon(t, lb.dir, "env", "haproxy", "-W", "-S", lb.dir+"/master.sock", "-f", "haproxy.cfg", "-f", "backend.cfg")
 	lb.awaitFile("admin.sock")
-	return lb
+	if _, err := os.Stat(lb.dir + "/pools.yml"); err == nil {
+		eventually(t, func() error {
+			stats, err := net.Dial("tcp", ip+":19008")
+			if err != nil {
+				return err
+			}
+			defer stats.Close()
+			_, err = io.Copy(io.Discard, stats)
+			return err
+		})
+	}
 }
 
 func (lb *balancer) awaitFile(name string) {

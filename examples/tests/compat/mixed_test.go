@@ -253,11 +253,10 @@ func TestDrainOfAShutdown(t *testing.T) {
 	})
 }
 
-// The last release ignores an instance whose usual tags have a no-break space.
-func TestLastReleaseListsAnInstanceWithSpecialSpaces(t *testing.T) {
-	t.Parallel()
-	hosts := newCluster(t, nil, tree, previous)
-	hosts[0].cli("service", "register", "-name", "spaced", "-port", "80", "-tag", "a\u00a0b").ok(t)
-	hosts[0].await("service ls -all -format=json spaced", "a\u00a0b")
-	hosts[1].await("service ls -all -format=json spaced", `"a b"`)
+func TestMixedSpecialCharacters(t *testing.T) {
+	bothWays(t, func(t *testing.T, writer, reader *build) {
+		hosts := newCluster(t, nil, writer, reader)
+		hosts[0].cli("service", "register", "-name=spaced", "-port=80", "-tag", specialText, "-meta", "note=of "+specialText).ok(t)
+		hosts[1].await("service ls -all -format=json spaced", `"`+specialText, "of "+specialText)
+	})
 }

@@ -44,7 +44,6 @@ var (
 
 		// The counters of 'info', and what 'doctor' concludes from measurements.
 		newMask(`^(\t\w+ = )[\d.]+$`, "${1}N"),
-		newMask(`^(\tlatency = ).*`, "${1}HISTOGRAM"),
 		newMask(`^\treplies_servfail = .*\n`, ""),
 		newMask(`^  \w+ +(clock|load)  .*(\n +->.*)?`, "  LEVEL  $1  MEASUREMENT"),
 	}

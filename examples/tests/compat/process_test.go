@@ -72,7 +72,11 @@ func contentLines(text string) (lines []string) {
 
 // tempDir is like t.TempDir, but short enough for the paths of Unix sockets.
 func tempDir(t *testing.T) string {
-	dir, err := os.MkdirTemp("", "compat")
+	parent := ""
+	if *record != "" {
+		parent = recordedTemp
+	}
+	dir, err := os.MkdirTemp(parent, "compat")
 	must(t, err)
 	t.Cleanup(func() { os.RemoveAll(dir) })
 	return dir
@@ -86,7 +90,7 @@ func eventually(t *testing.T, check func() error) {
 }
 
 var (
-	firstIP = 1<<16 + rand.Uint32N(250<<16)
+	firstIP = 1<<16 + rand.Uint32N(200<<16)
 	usedIPs atomic.Uint32
 	nowhere = newIP() + ":19000"
 )
@@ -94,6 +98,9 @@ var (
 // newIP returns a loopback address for one program, which can then keep its ports across restarts.
 func newIP() string {
 	n := firstIP + usedIPs.Add(1)
+	if *record != "" { // recordings are read beside other tests, so they get the addresses above theirs
+		n = 202<<16 + n%(52<<16)
+	}
 	return fmt.Sprintf("127.%d.%d.%d", n>>16, n>>8&255, n&255)
 }
 

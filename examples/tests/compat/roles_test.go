@@ -46,8 +46,23 @@ func (lb *balancer) awaitRoles(primary, former string) {
 
 // The primary changes while gossip-lbsync is stopped. Only the saved roles then show which server
 // was replaced, and must lose its sessions.
-func TestStoredLbsyncRoles(t *testing.T) {
-	storedSince(t, "0.7.0", func(t *testing.T, writer, reader *build) {
+func storedLbsyncRoles(t *testing.T, writer, reader *build) {
+	promote := func(lb *balancer, b *build, primary *host, former string) {
+		for _, h := range lb.hosts {
+			h.cli("service", "check", "service:web", "critical").ok(t)
+		}
+		primary.cli("service", "check", "service:web", "passing").ok(t)
+		eventually(t, func() error {
+			if r := lb.hosts[0].cli("resolve", "-short", "web.service.gossip"); strings.TrimSpace(r.stdout) != primary.ip {
+				return fmt.Errorf("want only %s from %v", primary.ip, r)
+			}
+			return nil
+		})
+		stop := lb.start(b)
+		lb.awaitRoles(primary.name, former)
+		stop()
+	}
+	lb := written(t, writer, func() leftover {
 		lb := newBalancer(t, writer, 1, 1, 1)
 		settings := strings.Replace(read(t, lb.dir, "lbsync.hcl"), "probation = false", "probation = false\nmode = \"tcp\"", 1)
 		write(t, lb.dir, "lbsync.hcl", settings)
@@ -55,38 +70,19 @@ func TestStoredLbsyncRoles(t *testing.T) {
 			h.cli("tags", "-delete=svc:web").ok(t)
 			h.register("web")
 		}
+		promote(lb, writer, lb.hosts[0], "")
+		promote(lb, writer, lb.hosts[1], "n1")
+		return leftover{balancer: lb}
+	}).balancer
 
-		promote := func(primary *host) {
-			for _, h := range lb.hosts {
-				h.cli("service", "check", "service:web", "critical").ok(t)
-			}
-			primary.cli("service", "check", "service:web", "passing").ok(t)
-			eventually(t, func() error {
-				if r := lb.hosts[0].cli("resolve", "-short", "web.service.gossip"); strings.TrimSpace(r.stdout) != primary.ip {
-					return fmt.Errorf("want only %s from %v", primary.ip, r)
-				}
-				return nil
-			})
-		}
-
-		for i, step := range []struct {
-			build  *build
-			former string
-		}{{writer, ""}, {writer, "n1"}, {reader, "n1 n2"}} {
-			if step.build == reader {
-				changeAll(reader, lb.hosts...)
-			}
-			promote(lb.hosts[i])
-			stop := lb.start(step.build)
-			lb.awaitRoles(lb.hosts[i].name, step.former)
-			stop()
-		}
-	})
+	changeAll(reader, lb.hosts...)
+	promote(lb, reader, lb.hosts[2], "n1 n2")
 }
 
 // A critical Redis keeps its place on the ring, or its keys would move.
-func TestStoredInterruptedCache(t *testing.T) {
-	storedSince(t, "0.7.0", func(t *testing.T, writer, reader *build) {
+func storedInterruptedCache(t *testing.T, writer, reader *build) {
+	interrupted := func(text string) bool { return len(matches(`"interrupted": ?(true)`, text)) == 1 }
+	l := written(t, writer, func() leftover {
 		lb := newBalancer(t, writer, 1, 1)
 		h := lb.hosts[0]
 		h.cli("tags", "-delete=svc:store").ok(t)
@@ -94,35 +90,37 @@ func TestStoredInterruptedCache(t *testing.T) {
 		stop := lb.start(writer)
 		before := ring(t, read(t, lb.dir, "pools.yml"))
 
-		interrupted := func(text string) bool { return len(matches(`"interrupted": ?(true)`, text)) == 1 }
 		h.cli("service", "check", "service:store", "critical").ok(t)
 		lb.awaitState("store", interrupted)
 		stop()
-
-		changeAll(reader, lb.hosts...)
-		lb.cli(reader, "once").ok(t)
-		lb.awaitState("store", interrupted)
-		same(t, "the ring", before, ring(t, read(t, lb.dir, "pools.yml")))
+		return leftover{balancer: lb, notes: object{"ring": before}}
 	})
+
+	lb := l.balancer
+	changeAll(reader, lb.hosts...)
+	lb.cli(reader, "once").ok(t)
+	lb.awaitState("store", interrupted)
+	same(t, "the ring", noted[string](t, l, "ring"), ring(t, read(t, lb.dir, "pools.yml")))
 }
 
 // The entry of a load balancer has its rings. gossip-lbsync is stopped, so only the agent's file
 // says when a drain moves the keys of a cache.
-func TestStoredAnnouncedRings(t *testing.T) {
-	storedSince(t, "0.8.0", func(t *testing.T, writer, reader *build) {
+func storedAnnouncedRings(t *testing.T, writer, reader *build) {
+	const show, want = "service show -format=json store", `"keys_move_after_seconds": 120`
+	h := written(t, writer, func() leftover {
 		lb := newBalancer(t, writer, 1)
 		h := lb.hosts[0]
 		h.cli("tags", "-delete=svc:store").ok(t)
 		h.register("store")
 		const block = `service "store" {`
 		write(t, lb.dir, "lbsync.hcl", strings.Replace(read(t, lb.dir, "lbsync.hcl"), block, block+"\ndrain { timeout = \"2m\" }", 1))
-		const show, want = "service show -format=json store", `"keys_move_after_seconds": 120`
 
 		stop := lb.start(writer)
 		h.await(show, want)
 		stop()
+		return leftover{hosts: lb.hosts}
+	}).hosts[0]
 
-		h.start(reader)
-		h.await(show, want)
-	})
+	h.start(reader)
+	h.await(show, want)
 }

@@ -162,6 +162,8 @@ func (s surface) addAnswers(h, peer *host) {
 		"x-gossip-token-remove": {"name": "ci"},
 
 		"x-gossip-kv-restore": {"Entries": []object{{"key": "app/a", "value": []byte("old"), "version": 2, "created_version": 2, "written_by": "n9"}}},
+
+		"x-gossip-containers-report": {"States": []object{{"ID": "missing", "Problem": "it is paused", "Planned": true}}},
 	}
 	for _, name := range slices.Sorted(maps.Keys(requests)) {
 		s.addAnswer(h, name, requests[name])
@@ -185,6 +187,7 @@ func (s surface) addDeploy(h, peer *host) {
 	})
 	h.await("deploy -format=json shop", `"promoted"`, `"ended"`, `"deploy": true`, `"requested": "v1"`)
 	s.addAnswer(h, "x-gossip-deploy-status", object{"Service": "shop"})
+	s.addAnswer(h, "x-gossip-deploy-status", object{"Service": "shop", "Requests": true, "CompareTag": true})
 	s.addAnswer(h, "x-gossip-deploy-status", object{"Service": "missing"}) // with a refusal
 }
 
@@ -199,7 +202,7 @@ func (s surface) addReport(h *host) {
 	s.addValue("record x-gossip-balancer with Reports", asked)
 	h.mustCall("x-gossip-balancer-answer", object{"Name": "reporting", "ID": asked["ID"], "Done": true, "Problems": object{"Items": []object{
 		{"target": "haproxy/edge", "services": []string{"shop"}, "level": "warn", "text": "it is slow", "remedy": "wait"},
-	}}})
+	}}, "Routes": object{"Items": []object{{"route": "shop.example.com", "service": "shop"}}}})
 }
 
 // addRates adds the question for the requests of a service, and the sum of the answers.

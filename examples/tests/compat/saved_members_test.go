@@ -6,8 +6,8 @@ import (
 )
 
 // A host leaves with one build, and returns with the other, while its only seed is gone.
-func TestStoredMembers(t *testing.T) {
-	storedSince(t, "0.4.0", func(t *testing.T, writer, reader *build) {
+func storedMembers(t *testing.T, writer, reader *build) {
+	hosts := written(t, writer, func() leftover {
 		seed := found(t, "n1", "prod", writer)
 		invitation := seed.cli("invite").ok(t)
 		var hosts []*host
@@ -25,8 +25,10 @@ func TestStoredMembers(t *testing.T) {
 			h.cli("leave").ok(t)
 			other.await("members -status=left", h.name)
 		}
+		return leftover{hosts: hosts}
+	}).hosts
 
-		changeAll(reader, other, returning)
-		returning.awaitReady()
-	})
+	returning, other := hosts[0], hosts[1]
+	changeAll(reader, other, returning)
+	returning.awaitReady()
 }

@@ -156,7 +156,7 @@ func TestLbsyncSettings(t *testing.T) {
 			kind := "template"
 			if len(path) > 1 && path[0] == "target" {
 				kind = path[1]
-			} else if values["keep_while_up"] != nil {
+			} else if values["keep_while_up"] != nil || values["routes"] != nil {
 				kind = "haproxy"
 			}
 			target := merge(decode[object](t, targets[kind]), []string{"file"}, object{"dest": "out", "check": []any{}, "check_installed": []any{}})

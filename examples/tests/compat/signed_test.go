@@ -27,29 +27,35 @@ func (h *installerHost) newKeys(b *build) {
 // failsWithLog deploys the release "bad", and expects the decrypted log of its install.
 func (h *installerHost) failsWithLog(client *build, options []string) {
 	h.t.Helper()
-	if client == tree {
-		options = append(options, "-show-log")
-	}
-	if r := h.deploy(client, "bad", options...); r.code != 1 || !strings.Contains(r.stdout+r.stderr, "no such release") {
+	if r := h.deploy(client, "bad", append(options, "-show-log")...); r.code != 1 || !strings.Contains(r.stdout+r.stderr, "no such release") {
 		h.t.Errorf("want the error of the install from %v", r)
 	}
 }
 
-// TestStoredSignedReleases runs one build on the keys, the releases and the installer's files of the other.
-func TestStoredSignedReleases(t *testing.T) {
+// storedSignedReleases runs one build on the keys, the releases and the installer's files of the other.
+func storedSignedReleases(t *testing.T, writer, reader *build) {
 	requireSandbox(t)
-	storedSince(t, "0.6.0", func(t *testing.T, writer, reader *build) {
-		parallel(t, "compose", func(t *testing.T) {
-			trySigned(t, writer, reader, "var/lib/shop", "-compose=/var/lib/shop/compose.yaml")
-		})
-		parallel(t, "dir", func(t *testing.T) {
-			trySigned(t, writer, reader, "etc/shop", "-dir=/etc/shop -file-mode=640 -run=/var/lib/shop/install")
-		})
+	parallel(t, "compose", func(t *testing.T) {
+		trySigned(t, writer, reader, "var/lib/shop", "-compose=/var/lib/shop/compose.yaml")
+	})
+	parallel(t, "dir", func(t *testing.T) {
+		trySigned(t, writer, reader, "etc/shop", "-dir=/etc/shop -file-mode=640 -run=/var/lib/shop/install")
 	})
 }
 
 func trySigned(t *testing.T, writer, reader *build, folder, options string) {
-	h := newInstallerHost(t, writer)
+	setUp := strings.Fields("service init shop -format=json -port=19004 -key-file=shop.host-key " + options)
+	h := written(t, writer, func() leftover {
+		h := newInstallerHost(t, writer)
+		must(t, os.MkdirAll(filepath.Join(h.dir, folder), 0o755))
+		write(t, h.dir, folder+"/password", "of the host")
+		h.newKeys(writer)
+		h.cli(setUp...).ok(t, `"changed": true`)
+		h.deploy(writer, "v1", h.signed("one")...).ok(t)
+		h.deploy(writer, "v2", h.signed("two")...).ok(t)
+		return leftover{installer: h}
+	}).installer
+
 	var installs []string
 	has := func(password, newInstalls string) {
 		t.Helper()
@@ -57,13 +63,6 @@ func trySigned(t *testing.T, writer, reader *build, folder, options string) {
 		installs = append(installs, strings.Fields(newInstalls)...)
 		h.requireInstalls(strings.Join(installs, " "))
 	}
-	must(t, os.MkdirAll(filepath.Join(h.dir, folder), 0o755))
-	write(t, h.dir, folder+"/password", "of the host")
-	h.newKeys(writer)
-	setUp := strings.Fields("service init shop -format=json -port=19004 -key-file=shop.host-key " + options)
-	h.cli(setUp...).ok(t, `"changed": true`)
-	h.deploy(writer, "v1", h.signed("one")...).ok(t)
-	h.deploy(writer, "v2", h.signed("two")...).ok(t)
 	has("two", "v1 v2")
 	before := h.files("etc", "var/lib")
 
@@ -139,9 +138,9 @@ func TestDecryptedLogStaysOutOfJobs(t *testing.T) {
 }
 
 // The ID of the files is in the state. With another one, an upgrade of the provider would deploy.
-func TestStoredTerraformSignedRelease(t *testing.T) {
+func storedTerraformSignedRelease(t *testing.T, writer, reader *build) {
 	requireSandbox(t)
-	storedSince(t, "0.6.0", func(t *testing.T, writer, reader *build) {
+	l := written(t, writer, func() leftover {
 		h := newInstallerHost(t, writer)
 		must(t, os.Mkdir(h.dir+"/etc/shop", 0o755))
 		h.cli("service", "init", "shop", "-port=19004", "-dir=/etc/shop", "-run=/var/lib/shop/install", "-key-file=shop.host-key").ok(t)
@@ -149,14 +148,16 @@ func TestStoredTerraformSignedRelease(t *testing.T) {
 		write(t, dir, "terraform.tfvars.json", encode(t, object{"dir": h.dir + "/files", "key": h.dir + "/shop.deploy-key"}))
 		h.signed("one")
 		writer.terraform(t, dir, "apply", "-auto-approve").ok(t)
-
-		h.change(reader)
-		h.await("resolve -short shop.service", h.ip)
-		reader.terraform(t, dir, "plan", "-detailed-exitcode").ok(t, "No changes")
-		h.signed("two")
-		reader.terraform(t, dir, "apply", "-auto-approve").ok(t, "1 changed")
-		same(t, "the password", "two", read(t, h.dir, "etc/shop/password"))
+		return leftover{installer: h, dir: dir}
 	})
+
+	h := l.installer
+	h.change(reader)
+	h.await("resolve -short shop.service", h.ip)
+	reader.terraform(t, l.dir, "plan", "-detailed-exitcode").ok(t, "No changes")
+	h.signed("two")
+	reader.terraform(t, l.dir, "apply", "-auto-approve").ok(t, "1 changed")
+	same(t, "the password", "two", read(t, h.dir, "etc/shop/password"))
 }
 
 // addSigned adds the answers about a signed release that has failed, and the fields of the

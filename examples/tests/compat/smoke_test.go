@@ -13,28 +13,33 @@ import (
 	"testing"
 )
 
-// TestStoredSmokeTest runs one build on the smoke test that the other has set up.
-func TestStoredSmokeTest(t *testing.T) {
+// storedSmokeTest runs one build on the smoke test that the other has set up.
+func storedSmokeTest(t *testing.T, writer, reader *build) {
 	requireSandbox(t)
-	storedSince(t, "0.8.0", func(t *testing.T, writer, reader *build) {
+	const options = "-port=19005 -check=/health -run=/var/lib/shop/install -smoke=/ -smoke=/a?b=%20"
+	var requested sync.Map
+	page := func(_ http.ResponseWriter, r *http.Request) { requested.Store(r.RequestURI, true) }
+	h := written(t, writer, func() leftover {
 		h := newInstallerHost(t, writer)
-		var requested sync.Map
-		h.servePages(func(_ http.ResponseWriter, r *http.Request) { requested.Store(r.RequestURI, true) })
-		const options = "-port=19005 -check=/health -run=/var/lib/shop/install -smoke=/ -smoke=/a?b=%20"
+		h.servePages(page)
 		h.setUpShop(options).ok(t)
+		return leftover{installer: h}
+	}).installer
 
-		h.change(reader)
-		h.await("resolve -short shop.service", h.ip)
-		h.setUpShop(options).ok(t, `"changed": false`)
-		h.setUpShop("").ok(t, `"changed": false`)
-		requested.Clear()
-		h.deploy(reader, "v1").ok(t)
-		for _, path := range []string{"/", "/a?b=%20"} {
-			if _, ok := requested.Load(path); !ok {
-				t.Errorf("the deploy has not requested %s", path)
-			}
+	if writer.recorded() {
+		h.servePages(page)
+	}
+	h.change(reader)
+	h.await("resolve -short shop.service", h.ip)
+	h.setUpShop(options).ok(t, `"changed": false`)
+	h.setUpShop("").ok(t, `"changed": false`)
+	requested.Clear()
+	h.deploy(reader, "v1").ok(t)
+	for _, path := range []string{"/", "/a?b=%20"} {
+		if _, ok := requested.Load(path); !ok {
+			t.Errorf("the deploy has not requested %s", path)
 		}
-	})
+	}
 }
 
 // setUpShop runs 'service init'.
@@ -43,30 +48,31 @@ func (h *installerHost) setUpShop(options string) result {
 	return h.cli(strings.Fields("service init shop -format=json " + options)...)
 }
 
-func TestStoredUnits(t *testing.T) {
+func storedUnits(t *testing.T, writer, reader *build) {
 	requireSandbox(t)
-	storedSince(t, "0.8.0", func(t *testing.T, writer, reader *build) {
+	const options = "-port=19004 -run=/var/lib/shop/install"
+	const withUnits = options + " -unit=jobs -unit=shop"
+	h := written(t, writer, func() leftover {
 		h := newInstallerHost(t, writer)
-		const options = "-port=19004 -run=/var/lib/shop/install"
 		h.setUpShop(options).ok(t)
 		h.deploy(writer, "v1").ok(t)
 
 		// The sandbox restarts no unit, which would fail a deploy. So only the handler installs.
-		const withUnits = options + " -unit=jobs -unit=shop"
 		h.setUpShop(withUnits).ok(t, `"changed": true`, `"installs": false`)
 		h.handle(writer, "v2").ok(t)
 		h.handle(writer, "v1").ok(t)
+		return leftover{installer: h}
+	}).installer
 
-		h.change(reader)
-		h.await("resolve -short shop.service", h.ip)
-		h.setUpShop(withUnits).ok(t, `"changed": false`)
-		h.setUpShop("").ok(t, `"changed": false`)
-		h.handle(reader, "v1").ok(t)
-		h.requireInstalls("v1 v2 v1")
+	h.change(reader)
+	h.await("resolve -short shop.service", h.ip)
+	h.setUpShop(withUnits).ok(t, `"changed": false`)
+	h.setUpShop("").ok(t, `"changed": false`)
+	h.handle(reader, "v1").ok(t)
+	h.requireInstalls("v1 v2 v1")
 
-		// The saved time of the install counts only if the saved units are those of the options.
-		h.await("deploy shop -format=json", `"code": "not-restarted"`, `"part": "jobs.service"`, `"part": "shop.service"`)
-	})
+	// The saved time of the install counts only if the saved units are those of the options.
+	h.await("deploy shop -format=json", `"code": "not-restarted"`, `"part": "jobs.service"`, `"part": "shop.service"`)
 }
 
 // A host changes its build between its install and its smoke test. Only its report then says that
@@ -77,13 +83,15 @@ func TestMixedForcedDeploy(t *testing.T) {
 	})
 }
 
-func TestStoredForcedDeploy(t *testing.T) {
-	storedSince(t, "0.8.0", func(t *testing.T, writer, reader *build) {
+func storedForcedDeploy(t *testing.T, writer, reader *build) {
+	hosts := written(t, writer, func() leftover {
 		hosts := forceDeploy(t, writer, writer)
 		hosts[0].requireForcedDeploy()
-		changeAll(reader, hosts...)
-		hosts[0].requireForcedDeploy()
-	})
+		return leftover{hosts: hosts}
+	}).hosts
+
+	changeAll(reader, hosts...)
+	hosts[0].requireForcedDeploy()
 }
 
 // forceDeploy deploys v2, whose smoke test fails, with -force. After its install, the second host
@@ -136,17 +144,18 @@ type rolloutSummary struct {
 }
 
 // The plan has the guards that -force has overridden at the start.
-func TestStoredForcedStart(t *testing.T) {
-	storedSince(t, "0.8.0", func(t *testing.T, writer, reader *build) {
-		h := newCluster(t, nil, writer)[0]
+func storedForcedStart(t *testing.T, writer, reader *build) {
+	h := written(t, writer, func() leftover {
+		hosts := newCluster(t, nil, writer)
 		const start = "rollout start app/a v1 -service=web -no-drain -watch=0s -force -ignore-check=missing"
-		h.cli(strings.Fields(start)...).ok(t)
+		hosts[0].cli(strings.Fields(start)...).ok(t)
+		return leftover{hosts: hosts}
+	}).hosts[0]
 
-		h.start(reader)
-		h.await("rollout status app/a", "promoted")
-		status := decode[rolloutSummary](t, h.cli("rollout", "status", "-format=json", "app/a").ok(t))
-		same(t, "the overridden guards", "[{unknown-check traffic}]", fmt.Sprint(status.Overridden))
-	})
+	h.start(reader)
+	h.await("rollout status app/a", "promoted")
+	status := decode[rolloutSummary](t, h.cli("rollout", "status", "-format=json", "app/a").ok(t))
+	same(t, "the overridden guards", "[{unknown-check traffic}]", fmt.Sprint(status.Overridden))
 }
 
 // A smoke test stops a deploy and an undo that an agent of the last release drives.
@@ -178,8 +187,7 @@ func TestSmokeWithPreviousDriver(t *testing.T) {
 	stops(driver.cli("deploy", "shop", "-undo"), "v1\nv2\nv1\nv3\nv1\nv3\n", "v1\nv3\n")
 }
 
-// A host of this version tests / by default, whichever version drives the deploy. One of the last
-// release does not, so the deploy may get past it.
+// A host tests / by default, whichever build drives the deploy.
 func TestMixedDefaultSmokeTest(t *testing.T) {
 	bothWays(t, func(t *testing.T, first, second *build) {
 		hosts := newCluster(t, nil, first, second)
@@ -207,14 +215,7 @@ func (h *host) addShopWithPages(fails func(release, path string) bool) {
 }
 
 func (h *host) addShopWithMeta(meta object, fails func(release, path string) bool) {
-	h.servePages(func(w http.ResponseWriter, r *http.Request) {
-		text, _ := os.ReadFile(filepath.Join(h.dir, "installs")) // the first deploy creates it
-		installs := strings.Fields(string(text))
-		if len(installs) > 0 && fails(installs[len(installs)-1], r.URL.Path) {
-			w.WriteHeader(http.StatusInternalServerError)
-		}
-	})
-
+	h.serveShop(fails)
 	definition := object{
 		"name":  "shop",
 		"port":  19005,
@@ -222,6 +223,16 @@ func (h *host) addShopWithMeta(meta object, fails func(release, path string) boo
 		"check": object{"http": "/health", "interval": "1s"},
 	}
 	h.cli("service", "register", write(h.t, h.dir, "shop.json", encode(h.t, object{"service": definition}))).ok(h.t)
+}
+
+func (h *host) serveShop(fails func(release, path string) bool) {
+	h.servePages(func(w http.ResponseWriter, r *http.Request) {
+		text, _ := os.ReadFile(filepath.Join(h.dir, "installs")) // the first deploy creates it
+		installs := strings.Fields(string(text))
+		if len(installs) > 0 && fails(installs[len(installs)-1], r.URL.Path) {
+			w.WriteHeader(http.StatusInternalServerError)
+		}
+	})
 }
 
 // servePages answers the requests for port 19005 of this host.

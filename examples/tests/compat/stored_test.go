@@ -8,24 +8,98 @@ import (
 	"testing"
 )
 
-// storedSince lets each release from this number on write data for the tree, and the tree write it
-// for the last release. An older release works with no program of the tree, so the test must stop
-// all programs of the writer before it starts one of the reader, and must not start them again.
-func storedSince(t *testing.T, number string, test func(t *testing.T, writer, reader *build)) {
-	if !strings.HasPrefix(t.Name(), "TestStored") {
-		t.Fatal("the runs select the tests of stored data by the prefix TestStored; rename this test")
-	}
-	if !slices.Contains(numbers, number) {
-		t.Fatalf(".ci/releases lacks %s", number)
-	}
+// storedTest lets one build write data, and another one read it. The writer's programs run only in
+// the function that run passes to written, because an older release is just a recording.
+type storedTest struct {
+	name         string
+	run          func(t *testing.T, writer, reader *build)
+	since, until string // the first release that writes this data, and the last one if there is one
+}
 
+var storedTests = []storedTest{
+	{name: "PeersTagsAndKeys", run: storedPeersTagsAndKeys, since: "0.1.0"},
+	{name: "DNSKeysAndMemberLists", run: storedDNSKeysAndMemberLists, since: "0.1.0"},
+	{name: "LbsyncState", run: storedLbsyncState, since: "0.1.0"},
+	{name: "TerraformState", run: storedTerraformState, since: "0.1.0"},
+	{name: "Entries", run: storedEntries, since: "0.2.0"},
+	{name: "RegisteredServices", run: storedRegisteredServices, since: "0.2.0"},
+	{name: "Tokens", run: storedTokens, since: "0.2.0"},
+	{name: "Clusters", run: storedClusters, since: "0.2.0"},
+	{name: "CheckResultsAndTagChanges", run: storedCheckResultsAndTagChanges, since: "0.3.0"},
+	{name: "SitesAndExternalServices", run: storedSitesAndExternalServices, since: "0.3.0"},
+	{name: "Rollouts", run: storedRollouts, since: "0.3.0"},
+	{name: "ClusterID", run: storedClusterID, since: "0.3.0"},
+	{name: "ApprovalAndUndo", run: storedApprovalAndUndo, since: "0.4.0"},
+	{name: "LimitedTokens", run: storedLimitedTokens, since: "0.4.0"},
+	{name: "LbsyncInit", run: storedLbsyncInit, since: "0.4.0"},
+	{name: "Members", run: storedMembers, since: "0.4.0"},
+	{name: "Founder", run: storedFounder, since: "0.4.0"},
+	{name: "Invitations", run: storedInvitations, since: "0.4.0"},
+	{name: "WaitingAgent", run: storedWaitingAgent, since: "0.4.0"},
+	{name: "ProtectionsAndClusterTokens", run: storedProtectionsAndClusterTokens, since: "0.4.0"},
+	{name: "Backups", run: storedBackups, since: "0.4.0"},
+	{name: "TerraformCluster", run: storedTerraformCluster, since: "0.4.0"},
+	{name: "Deploys", run: storedDeploys, since: "0.5.0"},
+	{name: "BalancerEntries", run: storedBalancerEntries, since: "0.5.0"},
+	{name: "LbsyncInitRemove", run: storedLbsyncInitRemove, since: "0.5.0"},
+	{name: "Installer", run: storedInstaller, since: "0.5.0"},
+	{name: "HalfInstall", run: storedHalfInstall, since: "0.5.0"},
+	{name: "TerraformDeploy", run: storedTerraformDeploy, since: "0.5.0"},
+	{name: "AccessRulesOfEarlierSite", run: storedAccessRulesOfEarlierSite, since: "0.6.0"},
+	{name: "SignedReleases", run: storedSignedReleases, since: "0.6.0"},
+	{name: "TerraformSignedRelease", run: storedTerraformSignedRelease, since: "0.6.0"},
+	{name: "CrashFiles", run: storedCrashFiles, since: "0.7.0"},
+	{name: "LbsyncRoles", run: storedLbsyncRoles, since: "0.7.0"},
+	{name: "InterruptedCache", run: storedInterruptedCache, since: "0.7.0"},
+	{name: "AnnouncedRings", run: storedAnnouncedRings, since: "0.8.0"},
+	{name: "SmokeTest", run: storedSmokeTest, since: "0.8.0"},
+	{name: "Units", run: storedUnits, since: "0.8.0"},
+	{name: "ForcedDeploy", run: storedForcedDeploy, since: "0.8.0"},
+	{name: "ForcedStart", run: storedForcedStart, since: "0.8.0"},
+	{name: "TerraformJoinAll", run: storedTerraformJoinAll, since: "0.8.0"},
+	{name: "PlanAcceptsAllErrors", run: storedPlanAcceptsAllErrors, since: "0.9.0"},
+	{name: "FailedShare", run: storedFailedShare, since: "0.10.0"},
+	{name: "TerraformDefaults", run: storedTerraformDefaults, since: "0.10.0", until: "0.10.0"},
+	{name: "Events", run: storedEvents, since: "0.11.0"},
+	{name: "Containers", run: storedContainers, since: "0.11.0"},
+	{name: "Builds", run: storedBuilds, since: "0.11.0"},
+	{name: "Routes", run: storedRoutes, since: "0.11.0"},
+}
+
+func (s storedTest) isWrittenBy(b *build) bool {
+	return b.since(s.since) && (s.until == "" || b.name == s.until || !b.since(s.until))
+}
+
+// TestStored lets the last release write data for the tree, and the tree for that release. With the
+// flag -record, that release only writes its recordings.
+func TestStored(t *testing.T) {
 	t.Parallel()
-	for _, release := range writers {
-		if release.since(number) {
-			parallel(t, "from "+release.name, func(t *testing.T) { test(t, release, tree) })
-		}
+	if *record == "" {
+		runStored(t, previous, tree)
+		return
 	}
-	parallel(t, "back to "+previous.name, func(t *testing.T) { test(t, tree, previous) })
+	release, err := buildRelease(tree.src, *record)
+	must(t, err)
+	runStored(t, release)
+}
+
+func runStored(t *testing.T, writers ...*build) {
+	for _, s := range storedTests {
+		parallel(t, s.name, func(t *testing.T) {
+			if !slices.Contains(numbers, s.since) {
+				t.Fatalf(".ci/releases lacks %s", s.since)
+			}
+			for _, writer := range writers {
+				switch {
+				case !s.isWrittenBy(writer):
+				case writer == tree:
+					parallel(t, "back to "+previous.name, func(t *testing.T) { s.run(t, tree, previous) })
+				default:
+					parallel(t, "from "+writer.name, func(t *testing.T) { s.run(t, writer, tree) })
+				}
+			}
+		})
+	}
 }
 
 // peerMemory returns the settings with which a build stores its peers. 0.1.0 has no data_dir.

@@ -40,46 +40,39 @@ func (f front) awaitStreams(from, status string) {
 	}
 }
 
-// TestStoredAccessRulesOfEarlierSite follows the steps of the manual for a site that a release has written.
-func TestStoredAccessRulesOfEarlierSite(t *testing.T) {
+// storedAccessRulesOfEarlierSite follows the steps of the manual for a site that a release has written.
+func storedAccessRulesOfEarlierSite(t *testing.T, writer, reader *build) {
 	const rule = "        deny " + clientIP + "; proxy_set_header X-User guest;\n"
-	storedSince(t, "0.6.0", func(t *testing.T, writer, reader *build) {
-		f := newFront(t, "nginx", writer)
-		f.init(writer, "").ok(t)
-		f.editSites(strings.NewReplacer("        proxy_pass", rule+"        proxy_pass").Replace)
-		changeAll(reader, f.hosts...)
+	f := writtenFront(t, writer, "nginx", "").front
+	f.editSites(strings.NewReplacer("        proxy_pass", rule+"        proxy_pass").Replace)
+	changeAll(reader, f.hosts...)
 
-		if streamLines.MatchString(f.frontends()) {
-			changes := []string{"-host=shop.test"}
-			// A site that passes the forwarding headers would also change if its command is repeated.
-			if !strings.Contains(f.frontends(), `proxy_set_header X-Real-IP "";`) {
-				changes = append(changes, "")
+	if streamLines.MatchString(f.frontends()) {
+		changes := []string{"-host=shop.test"}
+		// A site that passes the forwarding headers would also change if its command is repeated.
+		if !strings.Contains(f.frontends(), `proxy_set_header X-Real-IP "";`) {
+			changes = append(changes, "")
+		}
+		for _, options := range changes {
+			if got := f.init(reader, options); !strings.Contains(got.stderr, "convert the site") {
+				t.Errorf("init does not refuse: %+v", got)
 			}
-			for _, options := range changes {
-				if got := f.init(reader, options); !strings.Contains(got.stderr, "convert the site") {
-					t.Errorf("init does not refuse: %+v", got)
-				}
-			}
-			_, steps, _ := strings.Cut(read(t, tree.src, "docs/reference/lbsync/nginx.md"), "```nginx\n")
-			head, _, _ := strings.Cut(steps, "```")
-			f.editSites(func(site string) string {
-				headers := strings.Join(headerLines.FindAllString(site, -1), "")
-				site = rootLocation.ReplaceAllLiteralString(headerLines.ReplaceAllString(site, ""), head+headers)
-				return streamLines.ReplaceAllString(site, "")
-			})
 		}
-		f.awaitStreams(clientIP, "403")
-		f.awaitStreams(proxyIP, "200")
+		_, steps, _ := strings.Cut(read(t, tree.src, "docs/reference/lbsync/nginx.md"), "```nginx\n")
+		head, _, _ := strings.Cut(steps, "```")
+		f.editSites(func(site string) string {
+			headers := strings.Join(headerLines.FindAllString(site, -1), "")
+			site = rootLocation.ReplaceAllLiteralString(headerLines.ReplaceAllString(site, ""), head+headers)
+			return streamLines.ReplaceAllString(site, "")
+		})
+	}
+	f.awaitStreams(clientIP, "403")
+	f.awaitStreams(proxyIP, "200")
 
-		if reader != tree {
-			return
-		}
-
-		// init takes the new lines for its own.
-		f.editSites(strings.NewReplacer(rule, "").Replace)
-		f.init(reader, "-remove").ok(t)
-		if strings.Contains(f.frontends(), "location") {
-			t.Errorf("the site remains:\n%s", f.frontends())
-		}
-	})
+	// init takes the new lines for its own.
+	f.editSites(strings.NewReplacer(rule, "").Replace)
+	f.init(reader, "-remove").ok(t)
+	if strings.Contains(f.frontends(), "location") {
+		t.Errorf("the site remains:\n%s", f.frontends())
+	}
 }

@@ -27,7 +27,7 @@ var surfaceKinds = []string{
 	"go", "go-programs", "commands", "settings", "lbsync-settings", "fields", "json", "rpc", "http", "metrics",
 	"declared", "lbsync", "provider", "modules", "make", "bootstrap", "ring",
 	"output", "lbsync-output", "installer-output", "stated-defaults", "defaults", "traffic",
-	"declared-fields", "codes",
+	"declared-fields", "codes", "containers",
 }
 
 // difference is something that worked with the last release, and does not with the tree.

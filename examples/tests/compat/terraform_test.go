@@ -52,8 +52,8 @@ provider "gossip" { address = %q }
 	return dir
 }
 
-func TestStoredTerraformState(t *testing.T) {
-	storedSince(t, "0.1.0", func(t *testing.T, writer, reader *build) {
+func storedTerraformState(t *testing.T, writer, reader *build) {
+	l := written(t, writer, func() leftover {
 		hosts := newCluster(t, peerMemory(writer), writer, writer)
 		files := []string{"resources.tf"}
 		if writer.since("0.2.0") {
@@ -76,79 +76,95 @@ func TestStoredTerraformState(t *testing.T) {
 				}
 			}
 		}
-
-		changeAll(reader, hosts...)
-		reader.terraform(t, dir, "plan", "-detailed-exitcode").ok(t, "No changes")
-
-		// The private state says which tags belong to the resource.
-		reader.terraform(t, dir, "destroy", "-auto-approve", "-target=gossip_tags.this").ok(t)
-		if members := hosts[0].cli("members", "-name=n1").ok(t, "svc:web"); strings.Contains(members, "release=") {
-			t.Errorf("the tag of the destroyed resource remains: %s", members)
-		}
+		return leftover{hosts: hosts, dir: dir}
 	})
+
+	hosts, dir := l.hosts, l.dir
+	changeAll(reader, hosts...)
+	reader.terraform(t, dir, "plan", "-detailed-exitcode").ok(t, "No changes")
+
+	// The private state says which tags belong to the resource.
+	reader.terraform(t, dir, "destroy", "-auto-approve", "-target=gossip_tags.this").ok(t)
+	if members := hosts[0].cli("members", "-name=n1").ok(t, "svc:web"); strings.Contains(members, "release=") {
+		t.Errorf("the tag of the destroyed resource remains: %s", members)
+	}
 }
 
 // A join with require_all has its own workspace, because a second gossip_join of an agent plans a change.
-func TestStoredTerraformJoinAll(t *testing.T) {
-	storedSince(t, "0.8.0", func(t *testing.T, writer, reader *build) {
+func storedTerraformJoinAll(t *testing.T, writer, reader *build) {
+	peer := func(hosts []*host) string { return "-var=peer=n2/" + hosts[1].bind() }
+	l := written(t, writer, func() leftover {
 		hosts := newCluster(t, nil, writer, writer)
-		dir, peer := hosts[0].workspace("join-all.tf"), "-var=peer=n2/"+hosts[1].bind()
-		writer.terraform(t, dir, "apply", "-auto-approve", peer).ok(t)
-		changeAll(reader, hosts...)
-		reader.terraform(t, dir, "plan", "-detailed-exitcode", peer).ok(t, "No changes")
+		dir := hosts[0].workspace("join-all.tf")
+		writer.terraform(t, dir, "apply", "-auto-approve", peer(hosts)).ok(t)
+		return leftover{hosts: hosts, dir: dir}
 	})
+
+	changeAll(reader, l.hosts...)
+	reader.terraform(t, l.dir, "plan", "-detailed-exitcode", peer(l.hosts)).ok(t, "No changes")
 }
 
-// The tree refuses to create this state, so only the last release writes it.
-func TestTerraformStateWithEarlierDefaults(t *testing.T) {
-	t.Parallel()
-	hosts := newCluster(t, nil, previous, previous)
-	dir := hosts[0].workspace("defaults.tf")
-	write(t, dir, "terraform.tfvars.json", encode(t, object{"peers": []string{hosts[1].bind(), hosts[1].ip + ":1"}}))
-	previous.terraform(t, dir, "apply", "-auto-approve").ok(t, "4 added")
+// Since 0.11.0, the provider refuses to create this state.
+func storedTerraformDefaults(t *testing.T, writer, reader *build) {
+	l := written(t, writer, func() leftover {
+		hosts := newCluster(t, nil, writer, writer)
+		dir := hosts[0].workspace("defaults.tf")
+		write(t, dir, "terraform.tfvars.json", encode(t, object{"peers": []string{hosts[1].bind(), hosts[1].ip + ":1"}}))
+		writer.terraform(t, dir, "apply", "-auto-approve").ok(t, "4 added")
+		for _, h := range hosts {
+			h.awaitEvents("v1\n")
+		}
+		return leftover{hosts: hosts, dir: dir}
+	})
 
-	changeAll(tree, hosts...)
-	tree.terraform(t, dir, "plan", "-detailed-exitcode").ok(t, "No changes")
-	tree.terraform(t, dir, "apply", "-auto-approve").ok(t, "0 added, 0 changed, 0 destroyed")
-	for _, h := range hosts {
+	changeAll(reader, l.hosts...)
+	reader.terraform(t, l.dir, "plan", "-detailed-exitcode").ok(t, "No changes")
+	reader.terraform(t, l.dir, "apply", "-auto-approve").ok(t, "0 added, 0 changed, 0 destroyed")
+	for _, h := range l.hosts {
 		same(t, "the events of "+h.name, "v1\n", read(t, h.dir, "events"))
 	}
 }
 
 // Neither the invitation nor the founding may be repeated: each would make another cluster.
-func TestStoredTerraformCluster(t *testing.T) {
-	storedSince(t, "0.4.0", func(t *testing.T, writer, reader *build) {
+func storedTerraformCluster(t *testing.T, writer, reader *build) {
+	invitation := func(b *build, dir string) string {
+		return b.terraform(t, dir, "output", "-raw", "invitation").ok(t, "gossip")
+	}
+	l := written(t, writer, func() leftover {
 		h := blankHost(t, "n1")
 		dir := h.workspace("cluster.tf")
 		write(t, dir, "terraform.tfvars.json", encode(t, object{"seed": h.bind()}))
 		writer.terraform(t, dir, "apply", "-auto-approve", "-target=gossip_invitation.this").ok(t)
-		invitation := func(b *build) string { return b.terraform(t, dir, "output", "-raw", "invitation").ok(t, "gossip") }
-		before := invitation(writer)
-		h.settings["invitation_file"] = write(t, h.dir, "invitation", before)
+		h.settings["invitation_file"] = write(t, h.dir, "invitation", invitation(writer, dir))
 		h.start(writer)
 		writer.terraform(t, dir, "apply", "-auto-approve").ok(t, "founded = true")
-
-		h.start(reader)
-		h.awaitReady()
-		reader.terraform(t, dir, "plan", "-detailed-exitcode").ok(t, "No changes")
-		reader.terraform(t, dir, "apply", "-auto-approve").ok(t, "founded = true")
-		same(t, "the invitation", before, invitation(reader))
+		return leftover{hosts: []*host{h}, dir: dir}
 	})
+
+	h := l.hosts[0]
+	before := read(t, h.dir, "invitation")
+	h.start(reader)
+	h.awaitReady()
+	reader.terraform(t, l.dir, "plan", "-detailed-exitcode").ok(t, "No changes")
+	reader.terraform(t, l.dir, "apply", "-auto-approve").ok(t, "founded = true")
+	same(t, "the invitation", before, invitation(reader, l.dir))
 }
 
-func TestStoredTerraformDeploy(t *testing.T) {
-	storedSince(t, "0.5.0", func(t *testing.T, writer, reader *build) {
-		h := newCluster(t, nil, writer)[0]
-		addShop(h)
-		dir := h.workspace("shop.tf")
+func storedTerraformDeploy(t *testing.T, writer, reader *build) {
+	l := written(t, writer, func() leftover {
+		hosts := newCluster(t, nil, writer)
+		addShop(hosts...)
+		dir := hosts[0].workspace("shop.tf")
 		writer.terraform(t, dir, "apply", "-auto-approve", "-var=release=v1").ok(t, "complete = true")
-
-		h.start(reader)
-		h.await("resolve -short shop.service", h.ip)
-		reader.terraform(t, dir, "plan", "-detailed-exitcode", "-var=release=v1").ok(t, "No changes")
-		reader.terraform(t, dir, "apply", "-auto-approve", "-var=release=v2").ok(t, "1 changed", "complete = true")
-		same(t, "the installs", "v1\nv2\n", read(t, h.dir, "installs"))
+		return leftover{hosts: hosts, dir: dir}
 	})
+
+	h := l.hosts[0]
+	h.start(reader)
+	h.await("resolve -short shop.service", h.ip)
+	reader.terraform(t, l.dir, "plan", "-detailed-exitcode", "-var=release=v1").ok(t, "No changes")
+	reader.terraform(t, l.dir, "apply", "-auto-approve", "-var=release=v2").ok(t, "1 changed", "complete = true")
+	same(t, "the installs", "v1\nv2\n", read(t, h.dir, "installs"))
 }
 
 // A change of cloud_init can replace machines.

@@ -27,43 +27,42 @@ var identities = []struct {
 // again. The agents have default settings but for their addresses, seeds, cluster name and key.
 //
 // Each identity runs with one order of the hosts. The build tag long adds the other order.
-func TestRollingUpgrade(t *testing.T) {
+func TestRollingUpgrade(t *testing.T) { tryRollingUpgrades(t, "seeds first", "seeds last") }
+
+// tryRollingUpgrades gives the orders to the identities in turn.
+func tryRollingUpgrades(t *testing.T, orders ...string) {
 	t.Parallel()
 	for i, identity := range identities {
-		for j, order := range []string{"seeds first", "seeds last"} {
-			if i%2 != j && !long {
-				continue
+		order := orders[i%len(orders)]
+		parallel(t, identity.name+","+order, func(t *testing.T) {
+			f := newFleet(t, previous, identity.settings)
+			hosts := slices.Clone(f.hosts)
+			if order == "seeds last" {
+				slices.Reverse(hosts)
 			}
-			parallel(t, identity.name+","+order, func(t *testing.T) {
-				f := newFleet(t, previous, identity.settings)
-				hosts := slices.Clone(f.hosts)
-				if order == "seeds last" {
-					slices.Reverse(hosts)
+			for _, b := range []*build{tree, previous, tree} {
+				for _, h := range hosts {
+					f.change(h, b)
 				}
-				for _, b := range []*build{tree, previous, tree} {
-					for _, h := range hosts {
-						f.change(h, b)
-					}
-				}
-			})
-		}
+			}
+		})
 	}
 }
 
-// TestStoredClusters stops all agents, and starts them with the other build. They must take their
+// storedClusters stops all agents, and starts them with the other build. They must take their
 // stores for those of one cluster.
-func TestStoredClusters(t *testing.T) {
-	storedSince(t, "0.2.0", func(t *testing.T, writer, reader *build) {
-		for _, identity := range identities {
-			parallel(t, identity.name, func(t *testing.T) {
-				f := newFleet(t, writer, identity.settings)
-				changeAll(reader, f.hosts...)
-				f.check()
-				f.write(f.hosts[2])
-				f.requireNothingSetAside()
-			})
-		}
-	})
+func storedClusters(t *testing.T, writer, reader *build) {
+	for _, identity := range identities {
+		parallel(t, identity.name, func(t *testing.T) {
+			l := written(t, writer, func() leftover { return newFleet(t, writer, identity.settings).leftover() })
+
+			f := notedFleet(t, l, l.hosts...)
+			changeAll(reader, f.hosts...)
+			f.check()
+			f.write(f.hosts[2])
+			f.requireNothingSetAside()
+		})
+	}
 }
 
 // fleet is a cluster with the entries that it must have.
@@ -100,6 +99,15 @@ func fleetOf(t *testing.T, hosts ...*host) *fleet {
 	}
 	f.check()
 	return f
+}
+
+func (f *fleet) leftover() leftover {
+	return leftover{hosts: f.hosts, notes: object{"entries": f.entries, "writes": f.writes}}
+}
+
+// notedFleet is the reverse of fleet.leftover.
+func notedFleet(t *testing.T, l leftover, hosts ...*host) *fleet {
+	return &fleet{t, hosts, noted[map[string]string](t, l, "entries"), noted[int](t, l, "writes")}
 }
 
 func (f *fleet) running() []*host {

@@ -1,5 +1,0 @@
-//go:build long && release
-
-package compat
-
-func init() { allReleases = true }

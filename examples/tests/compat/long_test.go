@@ -1,5 +1,0 @@
-//go:build long
-
-package compat
-
-func init() { long = true }
