@@ -18,7 +18,7 @@ import (
 type LocalAgent struct {
 	*client.Client
 	Name      string
-	address   string
+	Address   string
 	Instances []api.LocalService // of the service, before the command
 	All       []svc.Candidate    // its instances in the cluster
 }
@@ -66,7 +66,7 @@ func (a *LocalAgent) read(ctx context.Context, name string) error {
 	for _, m := range members {
 		if m.Name == status.Name {
 			a.Name = m.Name
-			a.address = m.Addr.String()
+			a.Address = m.Addr.String()
 		}
 	}
 	a.All = api.Candidates(members, svc.Selector{Name: name})
@@ -104,7 +104,7 @@ func (s *ServiceRun) Probe(ctx context.Context) error {
 	if own == nil || len(own.Checks) == 0 {
 		return nil
 	}
-	return checks.Once(ctx, own.Checks[0].At(*own, s.Agent.address))
+	return checks.Once(ctx, own.Checks[0].At(*own, s.Agent.Address))
 }
 
 // awaitResult waits up to askTimeout until the agent has checked the instance, and returns it as

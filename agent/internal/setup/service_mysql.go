@@ -80,7 +80,7 @@ func (s *ServiceRun) refuseMySQL(ctx context.Context) error {
 
 	// Loopback counts, too. The agent's address is unknown while the agent is stopped, a new server
 	// often listens only on loopback, and other clients are greeted only after a lookup in DNS.
-	hosts := slices.Compact([]string{"127.0.0.1", cmp.Or(s.Agent.address, "127.0.0.1")})
+	hosts := slices.Compact([]string{"127.0.0.1", cmp.Or(s.Agent.Address, "127.0.0.1")})
 	ctx, cancel := context.WithTimeout(ctx, greetingWait)
 	defer cancel()
 	greetings := make(chan []byte, len(hosts))

@@ -131,7 +131,7 @@ func TestMySQLAtTheAddressOfTheAgent(t *testing.T) {
 	t.Parallel()
 	host := loopback.Host()
 	s := &ServiceRun{ServiceOptions: ServiceOptions{Name: "db", Port: newGreeter(t, host, mysqlHandshake).port}}
-	s.Agent.address = host
+	s.Agent.Address = host
 
 	planned, _, err := defineService(s.ServiceOptions, nil)
 	if err != nil {

@@ -18,7 +18,7 @@ func (s *ServiceRun) warnOfFailingPaths(ctx context.Context) {
 	pages := make([]checks.Page, len(s.Smoke))
 	var requesting sync.WaitGroup
 	for i, path := range s.Smoke {
-		requesting.Go(func() { pages[i] = checks.RequestPage(ctx, s.Plan.Own.SmokeCheck(path, s.Agent.address), nil) })
+		requesting.Go(func() { pages[i] = checks.RequestPage(ctx, s.Plan.Own.SmokeCheck(path, s.Agent.Address), nil) })
 	}
 	requesting.Wait()
 

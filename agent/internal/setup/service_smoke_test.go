@@ -29,7 +29,7 @@ func TestInitWarnsOfAMistypedPath(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	s := ServiceRun{ServiceOptions: o, Plan: ServicePlan{Own: own}, Agent: LocalAgent{address: addr.Addr().String()}}
+	s := ServiceRun{ServiceOptions: o, Plan: ServicePlan{Own: own}, Agent: LocalAgent{Address: addr.Addr().String()}}
 	s.warnOfFailingPaths(t.Context())
 	if len(notes) != 1 || !strings.Contains(notes[0], "/product gets 404 Not Found") {
 		t.Errorf("got %q", notes)

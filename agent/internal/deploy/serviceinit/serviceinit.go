@@ -181,6 +181,11 @@ func (s *serviceRun) Plan(ctx context.Context) (err error) {
 	if err := s.checkKeys(); err != nil {
 		return err
 	}
+	if s.NoStart { // otherwise Decide has the address of the agent
+		if err := s.refuseBlindCheck(ctx); err != nil {
+			return err
+		}
+	}
 	if s.plan.spec != nil {
 		return s.checkInstaller(ctx)
 	}
@@ -193,6 +198,9 @@ func (s *serviceRun) Plan(ctx context.Context) (err error) {
 // Decide makes the checks that need the agent, and reports whether the command installs a release.
 func (s *serviceRun) Decide(ctx context.Context) (installs bool, err error) {
 	if err := s.checkKeyRemoval(ctx); err != nil {
+		return false, err
+	}
+	if err := s.refuseBlindCheck(ctx); err != nil {
 		return false, err
 	}
 	if s.plan.spec != nil { // the service has an installer
