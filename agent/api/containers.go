@@ -12,6 +12,8 @@ type ContainersReportRequest struct {
 	States []ContainerState
 	// Failure is what the watcher cannot do at present, or "". With nil, the last one stays.
 	Failure *string `codec:",omitempty"`
+	// Off means that the watcher was turned off, so the agent no longer expects reports.
+	Off bool `codec:",omitempty"`
 }
 
 // ContainerState is the state of the container of one instance.

@@ -45,6 +45,7 @@ type CheckResult struct {
 	Status   service.Status `json:"status"`
 	Since    time.Time      `json:"since,omitzero"` // of the status; zero if the check has not run yet
 	Output   string         `json:"output"`
+	Notes    string         `json:"notes,omitempty"` // of its definition
 }
 
 // ServiceRegisterRequest registers a service until it is deregistered, also after a restart of the agent.

@@ -95,7 +95,7 @@ func (b *Backend) doctor(ctx context.Context, req api.DoctorRequest, withValues 
 		local.Balancers = b.cfg.Balancers.Examine(ctx, b.hasFailoverRule, withValues)
 		local.Undos = b.cfg.Deploys.ExamineUndos()
 		local.Redirects = examineRedirects(snap)
-		local.Watchers = append(examineWatchers(snap), b.examineOwnWatcher()...)
+		local.Watchers = b.examineContainers(snap)
 		local.Stores = b.compareStores(ctx, tested)
 		listTroubledMembers(&local, snap, wholeCluster)
 		if req.Node == b.cfg.Self { // as for 'gossip status'; otherwise the test of each member covers TCP

@@ -60,6 +60,7 @@ func describeServices(local []LocalService) api.ServicesResponse {
 				Status:   c.Result.Status,
 				Since:    c.Since,
 				Output:   c.Output,
+				Notes:    c.Notes,
 			})
 		}
 		resp.Services = append(resp.Services, one)

@@ -34,16 +34,15 @@ func BenchmarkEvent(b *testing.B) {
 					}
 				})
 				h.stopWatcher()
-				w := h.steppedWatcher()
+				f := h.steppedFollower()
 
 				before := h.counts()
-				events := make(chan event, 1)
 				for n := 0; b.Loop(); n++ {
 					b.StopTimer()
 					kind.step(h, c, n)
-					h.locked(func() { events <- h.events[len(h.events)-1] })
 					b.StartTimer()
-					h.must(w.catchUp(b.Context(), events))
+					h.locked(func() { f.inventory.note(h.events[len(h.events)-1]) })
+					h.catchUp(f)
 				}
 				after := h.counts()
 				requests := after["inspect"] + after["list"] + after["image"] - before["inspect"] - before["list"] - before["image"]
@@ -53,20 +52,33 @@ func BenchmarkEvent(b *testing.B) {
 	}
 }
 
-// steppedWatcher returns a watcher that is up to date, and has no loop.
-func (h *host) steppedWatcher() *watcher {
-	ctx := h.t.Context()
-	member, err := memberAddress(ctx, h.client)
-	h.must(err)
+// steppedFollower returns a follower that is up to date, and has no loop.
+func (h *host) steppedFollower() *follower {
 	log := hclog.NewNullLogger()
-	w := &watcher{
-		cfg:       Config{Log: log},
-		timing:    timing{report: time.Hour},
-		inventory: newInventory(h.dial, member),
-		registrar: newRegistrar(h.client, log, time.Now()),
+	w := newWatcher(Config{Docker: h.dial, Log: log, Ready: func() {}}, timing{report: time.Hour, list: time.Hour, settle: time.Hour})
+	h.t.Cleanup(w.inspector.docker.Close)
+	w.registrar = newRegistrar(h.client, log, time.Now())
+	var err error
+	w.member, err = memberAddress(h.t.Context(), h.client)
+	h.must(err)
+
+	f := newFollower(w)
+	h.catchUp(f)
+	return f
+}
+
+// catchUp takes steps until no work remains.
+func (h *host) catchUp(f *follower) {
+	for {
+		again, err := f.step(h.t.Context())
+		h.must(err)
+		if again == nil {
+			return
+		}
+		select {
+		case <-again:
+		case apply := <-f.answers:
+			apply()
+		}
 	}
-	h.t.Cleanup(w.inventory.docker.Close)
-	h.must(w.list(ctx))
-	h.must(w.catchUp(ctx, nil))
-	return w
 }

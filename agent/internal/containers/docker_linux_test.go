@@ -36,11 +36,20 @@ type fakeDocker struct {
 	requests   map[string]int // by the kind of request
 	stopped    bool
 	dropEvents bool
+	images     map[string]fakeImage // by ID or name
+	// onList runs after the containers were listed, and before the answer. It may take long, or fail.
+	onList func(*http.Request, *[]map[string]any)
+}
+
+type fakeImage struct {
+	labels   map[string]string
+	manifest string // its digest
 }
 
 type fakeContainer struct {
 	desired.Container
-	hangs    bool // its inspection does
+	fails    bool // its inspection does
+	hangs    bool // likewise
 	process  *exec.Cmd
 	listener net.Listener
 }
@@ -54,6 +63,9 @@ func filler(pairs int) map[string]string {
 	return fields
 }
 
+// idleTimeout is when the fake closes an idle connection, as Podman does.
+const idleTimeout = time.Second
+
 func newFakeDocker(t testing.TB) *fakeDocker {
 	dir, err := os.MkdirTemp("", "docker") // the path of a socket must be short
 	if err != nil {
@@ -65,6 +77,7 @@ func newFakeDocker(t testing.TB) *fakeDocker {
 		containers: map[string]*fakeContainer{},
 		newEvent:   make(chan struct{}),
 		requests:   map[string]int{},
+		images:     map[string]fakeImage{"sha256:1": {labels: map[string]string{"SERVICE_NAME": "of-the-image"}}},
 	}
 
 	mux := http.NewServeMux()
@@ -72,15 +85,13 @@ func newFakeDocker(t testing.TB) *fakeDocker {
 	mux.HandleFunc("/v1.52/events", d.serveEvents)
 	mux.HandleFunc("/v1.52/containers/json", d.serveList)
 	mux.HandleFunc("/v1.52/containers/{id}/json", d.serveInspection)
-	mux.HandleFunc("/v1.52/images/{id}/json", func(w http.ResponseWriter, _ *http.Request) {
-		d.locked(func() { d.requests["image"]++ })
-		fmt.Fprint(w, `{"Config":{"Labels":{"SERVICE_NAME":"of-the-image"}}}`)
-	})
+	mux.HandleFunc("/v1.52/images/{id}/json", d.serveImage)
 	listener, err := net.Listen("unix", d.socket)
 	if err != nil {
 		t.Fatal(err)
 	}
 	d.server = &httptest.Server{Listener: listener, Config: &http.Server{Handler: mux}}
+	d.server.Config.IdleTimeout = idleTimeout
 	d.server.Start()
 
 	t.Cleanup(func() {
@@ -159,9 +170,8 @@ func (d *fakeDocker) serveEvents(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-func (d *fakeDocker) serveList(w http.ResponseWriter, _ *http.Request) {
+func (d *fakeDocker) serveList(w http.ResponseWriter, r *http.Request) {
 	d.mu.Lock()
-	defer d.mu.Unlock()
 	d.requests["list"]++
 	list := []map[string]any{}
 	for _, c := range d.containers {
@@ -169,6 +179,12 @@ func (d *fakeDocker) serveList(w http.ResponseWriter, _ *http.Request) {
 			"Id": c.ID, "Names": []string{c.Name}, "Labels": c.Config.Labels, "State": c.State.Status,
 			"Status": fmt.Sprintf("Up %v (%s)", time.Since(c.State.StartedAt), c.State.Health.Status), "Other": filler(40),
 		})
+	}
+	onList := d.onList
+	d.mu.Unlock()
+
+	if onList != nil {
+		onList(r, &list)
 	}
 	_ = json.NewEncoder(w).Encode(list)
 }
@@ -180,8 +196,12 @@ func (d *fakeDocker) serveInspection(w http.ResponseWriter, r *http.Request) {
 	switch c := d.containers[r.PathValue("id")]; {
 	case c == nil:
 		w.WriteHeader(http.StatusNotFound)
+	case c.fails:
+		w.WriteHeader(http.StatusInternalServerError)
 	case c.hangs:
-		panic(http.ErrAbortHandler) // to the client, this is like its timeout
+		d.mu.Unlock()
+		<-r.Context().Done()
+		d.mu.Lock()
 	default:
 		_ = json.NewEncoder(w).Encode(struct {
 			desired.Container
@@ -189,6 +209,27 @@ func (d *fakeDocker) serveInspection(w http.ResponseWriter, r *http.Request) {
 		}{c.Container, filler(180)})
 	}
 }
+
+func (d *fakeDocker) serveImage(w http.ResponseWriter, r *http.Request) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.requests["image"]++
+	image, found := d.images[r.PathValue("id")]
+	if !found {
+		w.WriteHeader(http.StatusNotFound)
+		return
+	}
+
+	digest := "sha256:of-the-whole-build"
+	if r.FormValue("platform") == fakePlatform {
+		digest = image.manifest
+	}
+	_ = json.NewEncoder(w).Encode(map[string]any{
+		"Config": map[string]any{"Labels": image.labels}, "Descriptor": map[string]any{"digest": digest},
+	})
+}
+
+const fakePlatform = `{"architecture":"amd64","os":"linux"}`
 
 // change changes a container, and emits an event, such as "start" or "kill 15".
 func (d *fakeDocker) change(c *fakeContainer, action string, do func()) {
@@ -214,7 +255,8 @@ func (d *fakeDocker) change(c *fakeContainer, action string, do func()) {
 	d.newEvent = make(chan struct{})
 }
 
-// create adds a container that publishes its port 80. Each label is KEY=VALUE, without SERVICE_.
+// create adds a container that publishes its port 80. Each label is KEY=VALUE, without SERVICE_. A text
+// such as 90/tcp publishes another port, at the same port of the host.
 func (d *fakeDocker) create(name string, labels ...string) *fakeContainer {
 	c := &fakeContainer{}
 	c.Name = "/" + name
@@ -223,8 +265,11 @@ func (d *fakeDocker) create(name string, labels ...string) *fakeContainer {
 	c.HostConfig.PortBindings = map[string][]desired.Binding{"80/tcp": {{}}}
 	c.Config.Labels = map[string]string{}
 	for _, label := range labels {
-		key, value, _ := strings.Cut(label, "=")
-		c.Config.Labels["SERVICE_"+key] = value
+		if key, value, found := strings.Cut(label, "="); found {
+			c.Config.Labels["SERVICE_"+key] = value
+		} else {
+			c.HostConfig.PortBindings[label] = []desired.Binding{{}}
+		}
 	}
 	d.change(c, "create", func() {
 		d.created++
@@ -268,7 +313,10 @@ func (d *fakeDocker) startOn(c *fakeContainer, listener net.Listener) {
 		c.State.Status = "running"
 		c.State.Pid = process.Process.Pid
 		c.State.StartedAt = time.Now()
-		c.NetworkSettings.Ports = map[string][]desired.Binding{"80/tcp": {{HostIP: "0.0.0.0", HostPort: fmt.Sprint(c.port())}}}
+		c.NetworkSettings.Ports = map[string][]desired.Binding{}
+		for port := range c.HostConfig.PortBindings {
+			c.NetworkSettings.Ports[port] = []desired.Binding{{HostIP: "0.0.0.0", HostPort: fmt.Sprint(c.port())}}
+		}
 	})
 }
 

@@ -3,10 +3,10 @@ package containers
 import (
 	"cmp"
 	"context"
-	"fmt"
-	"maps"
+	"net/netip"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/gossip/gossip/agent/client"
@@ -41,56 +41,84 @@ func Explain(ctx context.Context, agent *client.Client, dial docker.Dial) ([]Row
 	if err != nil {
 		return nil, err
 	}
-	v := newInventory(dial, member)
-	defer v.docker.Close()
-	unlabelled, err := v.list(ctx)
-	if err != nil {
-		return nil, fmt.Errorf("%w: %w", errDocker, err)
-	}
-	for _, s := range unlabelled { // they may have variables for Registrator
-		v.add(s.ID, s.name())
-		v.outdated[s.ID] = true
-	}
-	failures := map[string]error{} // by the ID of the container
-	for _, id := range slices.Collect(maps.Keys(v.outdated)) {
-		failures[id] = v.inspect(ctx, id)
-	}
-
 	services, err := agent.Services(ctx)
 	if err != nil {
 		return nil, err
 	}
 	host := hostOf(services, time.Now())
-	targets := desired.Targets(v.all(), host, time.Now())
+	v, err := inspectAll(ctx, dial, member, host)
+	if err != nil {
+		return nil, err
+	}
+	targets := desired.Targets(v.all(), host)
 
 	rows := []Row{}
 	explained := map[string]bool{} // by the ID of the container
 	for id, t := range targets {
 		explained[t.Container.ID] = true
-		rows = append(rows, targetRow(t, host.Registered[id]))
+		rows = append(rows, targetRow(t, host.Registered[id].Instance))
 	}
 	for id, registered := range host.Registered {
 		if _, wanted := targets[id]; !wanted {
-			row := instanceRow(desired.ContainerOf(id), registered)
+			row := instanceRow(desired.ContainerOf(id), registered.Instance)
 			row.Reason = "no container asks for this instance; " + watcherAdvice()
 			rows = append(rows, row)
 		}
 	}
 	for id, c := range v.containers {
-		rows = append(rows, skippedRows(c, host, explained[id], failures[id])...)
+		rows = append(rows, skippedRows(c, host, explained[id], v.failures[id])...)
 	}
 	ignored := map[string]string{} // by the name of the container
 	for _, c := range v.containers {
 		ignored[c.ShortName()] = c.Ignored()
 	}
 	for n, row := range rows {
-		rows[n].Reason = strings.Trim(row.Reason+"; "+ignored[row.Container], "; ")
+		parts := []string{row.Reason, keptRulesAdvice(host.Registered[row.ID]), ignored[row.Container]}
+		rows[n].Reason = strings.Join(slices.DeleteFunc(parts, func(part string) bool { return part == "" }), "; ")
 	}
 
 	slices.SortFunc(rows, func(a, b Row) int {
 		return cmp.Or(strings.Compare(a.Container, b.Container), strings.Compare(a.ID, b.ID), strings.Compare(a.Service, b.Service))
 	})
 	return rows, nil
+}
+
+// inspectAll returns all containers. Those without labels may have variables for Registrator.
+func inspectAll(ctx context.Context, dial docker.Dial, member netip.Addr, host desired.Host) (*inventory, error) {
+	in := newInspector(dial)
+	defer in.docker.Close()
+	list, err := listContainers(ctx, in.docker)
+	if err != nil {
+		return nil, err
+	}
+
+	v := newInventory()
+	found := make([]*desired.Container, len(list))
+	errs := make([]error, len(list))
+	var inspecting sync.WaitGroup
+	for n, e := range list {
+		c := v.add(e.id, e.name)
+		inspecting.Go(func() { found[n], errs[n] = in.inspect(ctx, *c) })
+	}
+	inspecting.Wait()
+
+	for n, e := range list {
+		v.noteInspection(e.id, found[n], errs[n], member, host)
+	}
+	return v, nil
+}
+
+// keptRulesAdvice says what an instance needs if it keeps rules of an earlier version, or returns "".
+func keptRulesAdvice(r desired.Registration) string {
+	kept, _ := definition.ParseKeptRules(r.Notes)
+	var advice []string
+	if remedy := kept.Remedy(r.ID, r.Name); remedy != "" {
+		advice = append(advice, "it keeps the label rules of gossip 0.11.0, so "+remedy)
+	}
+	if kept.Image {
+		advice = append(advice, "the labels of its image count from its next start")
+	}
+	return strings.Join(advice, "; ")
 }
 
 func watcherAdvice() string {
@@ -145,7 +173,7 @@ func skippedRows(c *desired.Container, host desired.Host, hasTarget bool, failur
 	switch {
 	case failure != nil:
 		row.Status = StatusUnregistered
-		row.Reason = "cannot inspect it: " + failure.Error()
+		row.Reason = failure.Error()
 	case c.Offer.Skipped != "":
 		row.Reason = c.Offer.Skipped
 	case c.Process == "":

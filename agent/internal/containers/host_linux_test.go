@@ -32,6 +32,20 @@ type host struct {
 	agent       atomic.Pointer[agent.Agent]
 	client      *client.Client
 	stopWatcher func()
+	slowAgent   atomic.Bool
+}
+
+// slowConn can delay each request of the watcher, as a slow disk of the agent does.
+type slowConn struct {
+	net.Conn
+	slow *atomic.Bool
+}
+
+func (c slowConn) Write(data []byte) (int, error) {
+	if c.slow.Load() {
+		time.Sleep(40 * time.Millisecond)
+	}
+	return c.Conn.Write(data)
 }
 
 // newHost starts the agent and the watcher. Only events cause changes, unless a test sets timing.list.
@@ -39,8 +53,12 @@ func newHost(t testing.TB, change func(*host)) *host {
 	h := &host{
 		fakeDocker: newFakeDocker(t),
 		dataDir:    filepath.Join(t.TempDir(), "data"),
-		timing:     timing{poll: 20 * time.Millisecond, report: 40 * time.Millisecond, list: time.Hour, retry: 50 * time.Millisecond},
+		timing:     defaultTiming,
 	}
+	h.timing.poll = 20 * time.Millisecond
+	h.timing.report = 40 * time.Millisecond
+	h.timing.list = time.Hour
+	h.timing.retry = 50 * time.Millisecond
 	if change != nil {
 		change(h)
 	}
@@ -69,7 +87,8 @@ func (h *host) startWatcher() {
 	ready := make(chan struct{})
 	cfg := Config{
 		Agent: client.Config{Dialer: func(ctx context.Context, _, _ string) (net.Conn, error) {
-			return new(net.Dialer).DialContext(ctx, "tcp", h.agent.Load().RPCAddr())
+			conn, err := new(net.Dialer).DialContext(ctx, "tcp", h.agent.Load().RPCAddr())
+			return slowConn{conn, &h.slowAgent}, err
 		}},
 		Docker: h.dial,
 		Log:    hclog.New(&hclog.LoggerOptions{Output: log}),
@@ -154,12 +173,18 @@ func (h *host) is(want string) {
 // awaitFailure waits for the text with which the agent warns of a failure of the watcher.
 func (h *host) awaitFailure(want string) {
 	h.t.Helper()
+	h.awaitWarning(codes.ContainersFailing, want)
+}
+
+// awaitWarning waits for the text and the remedy of a finding of the agent. With "", there is none.
+func (h *host) awaitWarning(code, want string) {
+	h.t.Helper()
 	warning := func() string {
 		resp, err := h.client.Doctor(h.t.Context(), api.DoctorRequest{Node: "web-1"})
 		h.must(err)
 		for _, f := range resp.Local {
-			if f.Code == codes.ContainersFailing {
-				return f.Text
+			if f.Code == code {
+				return f.Text + " " + f.Remedy
 			}
 		}
 		return ""

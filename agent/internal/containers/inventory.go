@@ -1,15 +1,12 @@
 package containers
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"maps"
 	"net/netip"
-	"net/url"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/gossip/gossip/agent/internal/containers/desired"
@@ -17,110 +14,41 @@ import (
 	"github.com/gossip/gossip/agent/internal/system/proctree"
 )
 
-// inventory is the watcher's copy of the containers that have labels for gossip. An inspection is the
-// most expensive request, so it inspects a container only after a sign of a change.
+// inventory is the watcher's copy of the containers that have labels for gossip. It takes Docker's events
+// and answers, and sends no request itself. An inspection is the most expensive request, so a container
+// becomes outdated only after a sign of a change.
 //
 // Docker's list lacks the process, and an inspection of all containers would make the cost of an
 // event grow with their number.
 type inventory struct {
-	docker *docker.Client
-	member netip.Addr
-
-	containers map[string]*desired.Container // by ID, as are the next three
+	containers map[string]*desired.Container // by ID, as are the others
 	failures   map[string]error              // of the last inspection
 	outdated   map[string]bool               // these need an inspection
-	summaries  map[string]string             // see summary.digest
-	images     map[string]map[string]string  // labels by the ID of the image
+	digests    map[string]digest             // from the last list
+
+	// newer has the containers with an event since the request for a list, of which that may be unaware.
+	// It is nil while no list is awaited.
+	newer map[string]bool
 }
 
-func newInventory(dial docker.Dial, member netip.Addr) *inventory {
+func newInventory() *inventory {
 	return &inventory{
-		docker:     docker.NewClient(dial),
-		member:     member,
 		containers: map[string]*desired.Container{},
 		failures:   map[string]error{},
 		outdated:   map[string]bool{},
-		summaries:  map[string]string{},
-		images:     map[string]map[string]string{},
+		digests:    map[string]digest{},
 	}
 }
 
 func (v *inventory) all() []*desired.Container { return slices.Collect(maps.Values(v.containers)) }
 
-// summary is a container in Docker's list.
-type summary struct {
-	ID            string
-	Names         []string
-	State, Status string
-	Labels        map[string]string
-	Ports         []struct {
-		IP                      string
-		PrivatePort, PublicPort int
+// images returns the IDs of the images of all containers.
+func (v *inventory) images() map[string]bool {
+	used := map[string]bool{}
+	for _, c := range v.containers {
+		used[c.Image] = true
 	}
-}
-
-// name returns the container's own name. Links add names with a second slash.
-func (s summary) name() string {
-	at := slices.IndexFunc(s.Names, func(name string) bool { return strings.Count(name, "/") <= 1 })
-	if at < 0 {
-		return s.ID
-	}
-	return s.Names[at]
-}
-
-// digest changes if the container has changed, apart from a restart. Status has the health or the exit
-// code in parentheses, beside a time.
-func (s summary) digest() string {
-	_, detail, _ := strings.Cut(s.Status, "(")
-	detail, _, _ = strings.Cut(detail, ")")
-	var ports []string
-	for _, p := range s.Ports {
-		ports = append(ports, fmt.Sprint(p))
-	}
-	slices.Sort(ports)
-	return strings.Join(append(ports, s.name(), s.State, detail), " ")
-}
-
-// list compares the inventory with Docker's list, which repairs what missed events have left. It returns
-// the containers without labels for gossip.
-func (v *inventory) list(ctx context.Context) (unlabelled []summary, err error) {
-	summaries, err := get[[]summary](ctx, v.docker, "/containers/json?all=1")
-	if err != nil {
-		return nil, err
-	}
-
-	listed := map[string]bool{}
-	for _, s := range summaries {
-		if !desired.HasLabels(s.Labels) {
-			unlabelled = append(unlabelled, s)
-			continue
-		}
-		listed[s.ID] = true
-		c := v.add(s.ID, s.name())
-		if s.State == desired.StatusCreated && c.Image == "" {
-			c.Name = s.name()
-			c.State.Status = desired.StatusCreated
-			continue
-		}
-
-		digest := s.digest()
-		processEnded := c.Process != "" && proctree.Confirm(c.Process) != nil
-		if digest != v.summaries[s.ID] || processEnded {
-			v.outdated[s.ID] = true
-			v.summaries[s.ID] = digest
-		}
-	}
-
-	usedImages := map[string]bool{}
-	for id, c := range v.containers {
-		if listed[id] {
-			usedImages[c.Image] = true
-		} else {
-			v.remove(id)
-		}
-	}
-	maps.DeleteFunc(v.images, func(id string, _ map[string]string) bool { return !usedImages[id] })
-	return unlabelled, nil
+	return used
 }
 
 // add returns a container. A new one has only its ID and name until it is inspected.
@@ -135,7 +63,50 @@ func (v *inventory) remove(id string) {
 	delete(v.containers, id)
 	delete(v.failures, id)
 	delete(v.outdated, id)
-	delete(v.summaries, id)
+	delete(v.digests, id)
+}
+
+// outdateAll asks for an inspection of each container, because events may have been lost.
+func (v *inventory) outdateAll() {
+	for id := range v.containers {
+		v.outdated[id] = true
+	}
+}
+
+// forgetInspections keeps only what no inspection can find out again.
+func (v *inventory) forgetInspections() {
+	for id, c := range v.containers {
+		v.containers[id] = &desired.Container{ID: id, Name: c.Name, Signals: c.Signals, StoppedAt: c.StoppedAt}
+	}
+}
+
+// noteList compares the inventory with Docker's list, which repairs what missed events have left.
+func (v *inventory) noteList(list []entry) {
+	listed := map[string]bool{}
+	for _, e := range list {
+		if !e.labelled || v.newer[e.id] {
+			continue
+		}
+		listed[e.id] = true
+		c := v.add(e.id, e.name)
+		if e.created && c.Image == "" {
+			c.Name = e.name
+			c.State.Status = desired.StatusCreated
+			continue
+		}
+
+		processEnded := c.Process != "" && proctree.Confirm(c.Process) != nil
+		if e.digest != v.digests[e.id] || processEnded {
+			v.outdated[e.id] = true
+			v.digests[e.id] = e.digest
+		}
+	}
+
+	for id := range v.containers {
+		if !listed[id] && !v.newer[id] {
+			v.remove(id)
+		}
+	}
 }
 
 // note applies an event. Each event that it does not know is a reason for an inspection.
@@ -153,6 +124,9 @@ func (v *inventory) note(e event) {
 		return
 	}
 	c := v.add(id, e.Actor.Attributes["name"])
+	if v.newer != nil {
+		v.newer[id] = true
+	}
 
 	switch {
 	case e.Type == "container" && e.Action == "destroy":
@@ -162,126 +136,54 @@ func (v *inventory) note(e event) {
 		if isNew {
 			c.State.Status = desired.StatusCreated
 		}
-	case v.noteSignal(e) && !isNew:
+	case v.noteSignal(e) && !isNew && c.State.Status != "":
 		// The signal is all that has changed.
 	default:
 		v.outdated[id] = true
-		delete(v.summaries, id)
+		delete(v.digests, id)
 	}
 }
 
-// noteSignal reports whether an event is a signal to a known container, and records it.
+// noteSignal reports whether an event is a signal or a stop of a container with labels, and records it.
 func (v *inventory) noteSignal(e event) bool {
-	c := v.containers[e.Actor.ID]
-	signal, err := strconv.Atoi(e.Actor.Attributes["signal"])
-	switch {
-	case c == nil:
-		return false
-	case e.Action == "stop":
-		// It follows the exit, which 'docker stop -t' may have delayed beyond the stop timeout.
-		signal = desired.SigKill
-	case e.Action != "kill" || err != nil:
+	if v.containers[e.Actor.ID] == nil && !desired.HasLabels(e.Actor.Attributes) {
 		return false
 	}
-	c.Signals[signal] = time.Unix(0, e.TimeNano)
+
+	at := time.Unix(0, e.TimeNano)
+	signal, err := strconv.Atoi(e.Actor.Attributes["signal"])
+	switch {
+	case e.Action == "stop":
+		v.add(e.Actor.ID, e.Actor.Attributes["name"]).StoppedAt = at
+	case e.Action == "kill" && err == nil:
+		v.add(e.Actor.ID, e.Actor.Attributes["name"]).Signals[signal] = at
+	default:
+		return false
+	}
 	return true
 }
 
-// nextOutdated returns a container that needs an inspection.
-func (v *inventory) nextOutdated() (id string, found bool) {
-	for id := range v.outdated {
-		return id, true
-	}
-	return "", false
-}
-
-// inspect reads a container again. After an error, it keeps what it knew, and the next list makes the
-// container outdated again.
-func (v *inventory) inspect(ctx context.Context, id string) error {
-	delete(v.outdated, id)
-	c, err := get[desired.Container](ctx, v.docker, "/containers/"+url.PathEscape(id)+"/json")
-	if errors.Is(err, docker.ErrNotFound) {
-		v.remove(id)
-		return nil
-	}
-
+// noteInspection applies the result of inspector.inspect, and reads the labels. After an error, it keeps
+// what it knew, and the next list makes the container outdated again.
+func (v *inventory) noteInspection(id string, c *desired.Container, err error, member netip.Addr, host desired.Host) {
 	before := v.containers[id]
-	if err == nil {
-		c.Process, err = processOf(&c, before)
-	}
-	if err == nil {
-		err = v.readImage(ctx, &c)
-	}
-	if err != nil {
-		delete(v.summaries, id)
+	switch {
+	case before == nil:
+		// It was removed meanwhile.
+	case errors.Is(err, docker.ErrNotFound):
+		v.remove(id)
+	case err != nil:
+		delete(v.digests, id)
 		v.failures[id] = fmt.Errorf("cannot inspect the container %s: %w", before.ShortName(), err)
-		return err
-	}
-	delete(v.failures, id)
-
-	// After its own restart with live-restore, Docker reports each HEALTHCHECK as starting again.
-	if c.Process == before.Process && c.State.Health.Status == "starting" && before.State.Health.Status != "" {
-		c.State.Health = before.State.Health
-	}
-	c.Signals = before.Signals
-	c.Offer = desired.Read(&c, v.member)
-	v.containers[id] = &c
-	return nil
-}
-
-// processOf returns the identity of a container's process, or "" if that has ended. Docker may name the
-// PID after the exit, when another process can have it. So one run of a container keeps its first identity.
-func processOf(c, before *desired.Container) (identity string, err error) {
-	if c.State.Pid == before.State.Pid && c.State.StartedAt.Equal(before.State.StartedAt) {
-		identity = before.Process
-		err = proctree.Confirm(identity)
-	} else {
-		identity, err = proctree.Identify(c.State.Pid)
-	}
-	if errors.Is(err, proctree.ErrEnded) {
-		return "", nil
-	}
-	return identity, err
-}
-
-// readImage gives a container the labels of its image, which never change.
-func (v *inventory) readImage(ctx context.Context, c *desired.Container) error {
-	type image struct {
-		Config struct{ Labels map[string]string }
-	}
-	if _, known := v.images[c.Image]; !known {
-		found, err := get[image](ctx, v.docker, "/images/"+url.PathEscape(c.Image)+"/json")
-		if errors.Is(err, docker.ErrNotFound) {
-			c.ImageGone = true
-			return nil
+	default:
+		delete(v.failures, id)
+		c.Signals = before.Signals
+		c.StoppedAt = before.StoppedAt
+		if c.Process != before.Process {
+			// If the clock was set back, a signal to the last process would count for this one.
+			maps.DeleteFunc(c.Signals, func(_ int, sent time.Time) bool { return sent.After(time.Now()) })
 		}
-		if err != nil {
-			return err
-		}
-		v.images[c.Image] = found.Config.Labels
+		c.Offer = desired.Read(c, member, host.Registered)
+		v.containers[id] = c
 	}
-	c.ImageLabels = v.images[c.Image]
-	return nil
-}
-
-// get returns the one value of an answer. It connects if necessary, and closes a broken connection.
-func get[T any](ctx context.Context, c *docker.Client, path string) (value T, err error) {
-	if !c.Connected() {
-		if err := c.Connect(ctx); err != nil {
-			c.Close()
-			return value, err
-		}
-	}
-
-	values, err := docker.Get[T](ctx, c, path)
-	if err == nil && len(values) != 1 {
-		err = errors.New("the answer is not one JSON value")
-	}
-	if err == nil {
-		return values[0], nil
-	}
-	if !errors.Is(err, docker.ErrNotFound) {
-		c.Close()
-	}
-	return value, err
 }

@@ -1,12 +1,15 @@
 package containers
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"maps"
 	"net/netip"
 	"regexp"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -15,7 +18,6 @@ import (
 	"github.com/gossip/gossip/agent/client"
 	"github.com/gossip/gossip/agent/internal/containers/desired"
 	"github.com/gossip/gossip/agent/internal/registry/definition"
-	"github.com/gossip/gossip/agent/service"
 	"github.com/gossip/gossip/agent/x/agentstatus"
 )
 
@@ -45,19 +47,29 @@ func memberAddress(ctx context.Context, agent *client.Client) (netip.Addr, error
 
 // hostOf returns the services of an agent as package desired needs them.
 func hostOf(services []api.LocalService, since time.Time) desired.Host {
-	h := desired.Host{Registered: map[string]service.Instance{}, Since: since}
+	h := desired.Host{Registered: map[string]desired.Registration{}, Since: since}
 	for _, s := range services {
 		_, hasProcess := s.Meta[definition.ProcessMeta]
 		switch {
 		case s.Configured:
 			h.Configured = append(h.Configured, s.Name)
 		case desired.Owns(s.Instance):
-			h.Registered[s.ID] = s.Instance
+			h.Registered[s.ID] = registrationOf(s)
 		case !hasProcess:
 			h.Others = append(h.Others, api.ServiceEndpoint{Service: s.Name, Address: s.Address, Port: s.Port})
 		}
 	}
 	return h
+}
+
+func registrationOf(s api.LocalService) desired.Registration {
+	r := desired.Registration{Instance: s.Instance}
+	for _, c := range s.Checks {
+		if c.ID == definition.ContainerCheckID(s.ID) {
+			r.Notes = c.Notes
+		}
+	}
+	return r
 }
 
 // registrar makes the registrations of the agent equal to the targets. It lasts for one connection, and
@@ -67,25 +79,22 @@ type registrar struct {
 	log   hclog.Logger
 	host  desired.Host
 
-	// failure is the next report's api.ContainersReportRequest.Failure.
-	failure string
-
 	// All four are by the ID of the instance.
-	sent     map[string]string // the definition
-	rejected map[string]string // why the agent has not accepted it
-	reported map[string]api.ContainerState
-	failures map[string]error // of a deregistration
+	sent      map[string]string // the definition
+	rejected  map[string]string // why the agent has not accepted it
+	reported  map[string]api.ContainerState
+	remaining map[string]error // why its deregistration has failed
 }
 
 func newRegistrar(agent *client.Client, log hclog.Logger, since time.Time) *registrar {
 	return &registrar{
-		agent:    agent,
-		log:      log,
-		host:     desired.Host{Since: since},
-		sent:     map[string]string{},
-		rejected: map[string]string{},
-		reported: map[string]api.ContainerState{},
-		failures: map[string]error{},
+		agent:     agent,
+		log:       log,
+		host:      desired.Host{Since: since},
+		sent:      map[string]string{},
+		rejected:  map[string]string{},
+		reported:  map[string]api.ContainerState{},
+		remaining: map[string]error{},
 	}
 }
 
@@ -109,7 +118,7 @@ func (r *registrar) reload(ctx context.Context) error {
 			r.forget(id)
 		}
 	}
-	maps.DeleteFunc(r.failures, func(id string, _ error) bool {
+	maps.DeleteFunc(r.remaining, func(id string, _ error) bool {
 		_, remains := r.host.Registered[id]
 		return !remains
 	})
@@ -117,43 +126,88 @@ func (r *registrar) reload(ctx context.Context) error {
 }
 
 func (r *registrar) forget(id string) {
-	delete(r.failures, id)
+	delete(r.remaining, id)
 	delete(r.sent, id)
 	delete(r.rejected, id)
 	delete(r.reported, id)
 }
 
-// apply sends what differs from the targets. With reportAll, it also repeats the unchanged states.
-func (r *registrar) apply(ctx context.Context, targets map[string]desired.Target, reportAll bool) error {
-	// New problems go first, because a registration waits for the disk.
-	changed := func(s api.ContainerState) bool { return s != r.reported[s.ID] }
-	newProblems := r.states(targets, func(s api.ContainerState) bool { return s.Problem != "" && changed(s) })
-	if len(newProblems) > 0 {
-		if err := r.report(ctx, newProblems); err != nil {
-			return err
+// isDue reports whether a target needs a registration.
+func (r *registrar) isDue(t desired.Target) bool {
+	return t.Instance != nil && r.sent[t.Instance.ID] != t.Instance.Definition
+}
+
+// sendChanges registers and deregisters what differs from the targets, and stops after a deadline. It
+// deregisters only if the targets are complete. remains means that it has stopped early.
+func (r *registrar) sendChanges(ctx context.Context, targets map[string]desired.Target, complete bool, deadline time.Time) (remains bool, err error) {
+	// An instance that the agent has rejected altogether needs no deregistration.
+	for id := range r.rejected {
+		if _, wanted := targets[id]; !wanted {
+			r.forget(id)
 		}
 	}
 
+	var ids []string
 	for id := range r.host.Registered {
-		if _, wanted := targets[id]; !wanted {
-			if err := r.deregister(ctx, id); err != nil {
-				return err
-			}
+		if _, wanted := targets[id]; !wanted && complete {
+			ids = append(ids, id)
 		}
 	}
 	for id, t := range targets {
-		if t.Instance != nil && r.sent[id] != t.Instance.Definition {
-			if err := r.register(ctx, *t.Instance); err != nil {
-				return err
-			}
+		if r.isDue(t) {
+			ids = append(ids, id)
 		}
 	}
 
-	states := r.states(targets, func(s api.ContainerState) bool { return reportAll || changed(s) })
-	if len(states) == 0 && !reportAll {
+	for n, id := range smallContainersFirst(ids) {
+		if n > 0 && time.Now().After(deadline) {
+			return true, nil
+		}
+		if t, wanted := targets[id]; wanted {
+			err = r.register(ctx, *t.Instance)
+		} else {
+			err = r.deregister(ctx, id)
+		}
+		if err != nil {
+			return false, err
+		}
+	}
+	return false, nil
+}
+
+// smallContainersFirst sorts the IDs of instances so that none waits for a container with more of them.
+func smallContainersFirst(ids []string) []string {
+	counts := map[string]int{}
+	for _, id := range ids {
+		counts[desired.ContainerOf(id)]++
+	}
+	slices.SortFunc(ids, func(a, b string) int {
+		return cmp.Or(counts[desired.ContainerOf(a)]-counts[desired.ContainerOf(b)], strings.Compare(a, b))
+	})
+	return ids
+}
+
+// reportProblems reports the new states that end traffic.
+func (r *registrar) reportProblems(ctx context.Context, targets map[string]desired.Target) error {
+	return r.reportSome(ctx, r.states(targets, func(s api.ContainerState) bool { return s.Problem != "" && s != r.reported[s.ID] }))
+}
+
+// reportChanged reports all new states.
+func (r *registrar) reportChanged(ctx context.Context, targets map[string]desired.Target) error {
+	return r.reportSome(ctx, r.states(targets, func(s api.ContainerState) bool { return s != r.reported[s.ID] }))
+}
+
+func (r *registrar) reportSome(ctx context.Context, states []api.ContainerState) error {
+	if len(states) == 0 {
 		return nil
 	}
-	return r.report(ctx, states)
+	return r.report(ctx, api.ContainersReportRequest{States: states})
+}
+
+// reportAll repeats all states, and says what the watcher cannot do. It also shows that the watcher runs.
+func (r *registrar) reportAll(ctx context.Context, targets map[string]desired.Target, failure string) error {
+	states := r.states(targets, func(api.ContainerState) bool { return true })
+	return r.report(ctx, api.ContainersReportRequest{States: states, Failure: &failure})
 }
 
 // states returns the selected states of the registered targets.
@@ -162,21 +216,36 @@ func (r *registrar) states(targets map[string]desired.Target, selected func(api.
 		if reason := r.rejected[id]; reason != "" {
 			t.State.Problem = reason
 		}
-		if _, registered := r.host.Registered[id]; registered && !t.Unknown && selected(t.State) {
+		_, registered := r.host.Registered[id]
+		tooEarly := t.State.Problem == "" && r.isDue(t) // the agent still has the last process or labels
+		if registered && !t.Unknown && !tooEarly && selected(t.State) {
 			list = append(list, t.State)
 		}
 	}
 	return list
 }
 
-func (r *registrar) report(ctx context.Context, states []api.ContainerState) error {
-	resp, err := r.agent.ContainersReport(ctx, api.ContainersReportRequest{States: states, Failure: &r.failure})
+// failures returns the errors of the agent that no instance shows.
+func (r *registrar) failures() (texts []string) {
+	for _, err := range r.remaining {
+		texts = append(texts, err.Error())
+	}
+	for id, reason := range r.rejected {
+		if _, registered := r.host.Registered[id]; !registered {
+			texts = append(texts, "cannot register "+id+": "+reason)
+		}
+	}
+	return texts
+}
+
+func (r *registrar) report(ctx context.Context, req api.ContainersReportRequest) error {
+	resp, err := r.agent.ContainersReport(ctx, req)
 	if err != nil {
 		return err
 	}
 	r.host.Configured = resp.Configured
 	r.host.Others = resp.Others
-	for _, s := range states {
+	for _, s := range req.States {
 		r.reported[s.ID] = s
 	}
 	for _, id := range resp.Unknown { // an operator has deleted or replaced it
@@ -206,7 +275,7 @@ func (r *registrar) send(ctx context.Context, i desired.Instance) (rejection str
 	_, err = r.agent.ServiceRegister(ctx, api.ServiceRegisterRequest{Definition: []byte(i.Definition), ReplaceChecks: true})
 	if err == nil {
 		r.log.Info("registered", "id", i.ID, "service", i.Name, "port", i.Port)
-		r.host.Registered[i.ID] = service.Instance{ID: i.ID, Name: i.Name, Port: i.Port, Tags: i.Tags, Meta: i.Meta}
+		r.host.Registered[i.ID] = i.Registration()
 		return "", nil
 	}
 	if !concernsRequest(err) {
@@ -231,7 +300,7 @@ func (r *registrar) deregister(ctx context.Context, id string) error {
 		r.log.Info("deregistered", "id", id)
 	case concernsRequest(err):
 		r.log.Warn("the agent reports an error for a deregistration", "id", id, "err", err)
-		r.failures[id] = fmt.Errorf("cannot deregister %s: %w", id, err)
+		r.remaining[id] = fmt.Errorf("cannot deregister %s: %w", id, err)
 	default:
 		return fmt.Errorf("deregister %s: %w", id, err)
 	}

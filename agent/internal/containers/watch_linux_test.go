@@ -23,7 +23,7 @@ import (
 
 const (
 	passing      = "shop passing"
-	stopped      = "shop critical (container: the container was stopped)"
+	stopped      = "shop critical (container: the container has got a stop signal)"
 	processEnded = "shop critical (process: the process has ended)"
 )
 
@@ -56,6 +56,13 @@ func TestLifeOfAContainer(t *testing.T) {
 	h.await(stopped)
 	h.stopWatcher()
 	h.startWatcher()
+	h.is(stopped)
+
+	// Docker's few past events are lost, and the agent restarts.
+	h.locked(func() { h.events = nil })
+	h.stopAgent()
+	h.startAgent()
+	h.awaitRequests("events", 10)
 	h.is(stopped)
 
 	h.exit(c, 143)
@@ -222,7 +229,7 @@ func TestOneContainerHarmsNoOther(t *testing.T) {
 		h.configure = func(cfg *agent.Config) { cfg.EnableScriptChecks = true }
 	})
 	hanging := h.create("hanging", "NAME=hanging")
-	h.locked(func() { hanging.hangs = true })
+	h.locked(func() { hanging.fails = true })
 	h.start(hanging)
 	h.run("huge", "NAME=huge", "TAGS="+strings.Repeat("x", 510<<10))
 	h.run("image", "NAME=of-the-image")
@@ -239,7 +246,7 @@ func TestOneContainerHarmsNoOther(t *testing.T) {
 	for _, row := range rows {
 		got = append(got, row.Container+" "+row.Status+" "+row.Reason)
 	}
-	want := "hanging unregistered cannot inspect it*; huge critical *; image skipped it has no label SERVICE_NAME of its own*; " +
+	want := "hanging unregistered cannot inspect *; huge critical *; image skipped it has no label SERVICE_NAME of its own*; " +
 		"plain skipped it has no label SERVICE_NAME; script critical *CHECK_SCRIPT*; shop passing "
 	if !matches(strings.Join(got, "; "), want) {
 		t.Errorf("got %q", got)
@@ -247,7 +254,7 @@ func TestOneContainerHarmsNoOther(t *testing.T) {
 
 	h.awaitFailure("*cannot inspect the container hanging: *")
 
-	h.locked(func() { hanging.hangs = false })
+	h.locked(func() { hanging.fails = false })
 	h.await("hanging passing; " + others)
 	h.awaitFailure("")
 }
@@ -378,7 +385,7 @@ func TestEventInspectsOnlyItsContainer(t *testing.T) {
 		do()
 		h.awaitRequests("events", 5)
 		after := h.counts()
-		if after["inspect"]-before["inspect"] != inspections || after["list"] != 1 || after["image"] != 1 {
+		if after["inspect"]-before["inspect"] != inspections || after["list"] != 1 || after["image"] != before["image"] {
 			t.Errorf("%s: the requests went from %v to %v", what, before, after)
 		}
 	}

@@ -24,6 +24,9 @@ const (
 // watcher first. An instance whose drain fails stays in traffic, unless force is set. Withdraw returns
 // the IDs that it has deregistered, also with an error.
 func Withdraw(ctx context.Context, agent *client.Client, force bool) (deregistered []string, err error) {
+	if _, err := agent.ContainersReport(ctx, api.ContainersReportRequest{Off: true}); err != nil {
+		return nil, err
+	}
 	services, err := agent.Services(ctx)
 	if err != nil {
 		return nil, err

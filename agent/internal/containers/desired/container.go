@@ -4,6 +4,7 @@ package desired
 import (
 	"bytes"
 	"cmp"
+	"encoding/json"
 	"fmt"
 	"slices"
 	"strconv"
@@ -17,6 +18,9 @@ type Container struct {
 	ID    string
 	Name  string // with a leading slash
 	Image string // its ID
+	// ImageManifestDescriptor identifies the content of the image. Only containerd's image store has it.
+	ImageManifestDescriptor Descriptor
+
 	State struct {
 		Status                string // "" until the container has been inspected
 		Pid, ExitCode         int
@@ -24,11 +28,11 @@ type Container struct {
 		Health                struct{ Status string }
 	}
 	Config struct {
+		Image        string            // its name
 		Labels       map[string]string // with those of the image
 		Env          []Variable
 		ExposedPorts map[string]struct{}
 		StopSignal   string
-		StopTimeout  *int // in seconds; negative means no limit
 	}
 	HostConfig struct {
 		NetworkMode     string
@@ -36,7 +40,8 @@ type Container struct {
 		PublishAllPorts bool
 	}
 	NetworkSettings struct {
-		Ports map[string][]Binding // by a key such as "8080/tcp"
+		Ports    map[string][]Binding // by a key such as "8080/tcp"
+		Networks map[string]Network   // by name
 	}
 
 	// Process is the identity of its main process. It is "" if that has ended, even while Docker still
@@ -47,6 +52,8 @@ type Container struct {
 	ImageGone bool `json:"-"`
 	// Signals has when Docker last sent each signal to the container, by its number.
 	Signals map[int]time.Time `json:"-"`
+	// StoppedAt is when Docker last reported the end of a stop. That explains an exit whose signal is not known.
+	StoppedAt time.Time `json:"-"`
 	// Offer is the result of Read.
 	Offer Offer `json:"-"`
 }
@@ -64,6 +71,19 @@ func (v *Variable) UnmarshalText(text []byte) error {
 // Binding is a port of the host.
 type Binding struct{ HostIP, HostPort string }
 
+// Network has the addresses of a container in one network. Each may be "".
+type Network struct {
+	IPAddress, Gateway             string
+	GlobalIPv6Address, IPv6Gateway string
+	GwPriority                     int
+}
+
+// Descriptor names the manifest of an image for one platform.
+type Descriptor struct {
+	Digest   string
+	Platform json.RawMessage `json:",omitempty"`
+}
+
 // StatusCreated is the status of a container that has never run.
 const StatusCreated = "created"
 
@@ -72,15 +92,16 @@ func (c *Container) ShortName() string { return strings.TrimPrefix(c.Name, "/") 
 
 // Problem returns why the container must get no traffic, or "". planned means that an operator has
 // caused that.
-func (c *Container) Problem(now time.Time) (problem string, planned bool) {
+func (c *Container) Problem() (problem string, planned bool) {
 	ended := c.Process == ""
 	health := c.State.Health.Status
+	stopping := c.gotStopSignal() || c.State.Status == "stopping" // only Podman has that status
 	switch {
 	case c.State.Status == StatusCreated:
 		return "the container has not started", true
-	case ended && c.stoppingAt(c.State.FinishedAt), !ended && c.stoppingAt(now):
+	case stopping, ended && c.StoppedAt.After(c.State.StartedAt):
 		// Other agents keep the first output of a status, so the text must still be true after the exit.
-		return "the container was stopped", true
+		return "the container has got a stop signal", true
 	case ended && c.State.Pid != 0:
 		return "the container has exited", false // Docker does not know that yet
 	case ended:
@@ -95,40 +116,25 @@ func (c *Container) Problem(now time.Time) (problem string, planned bool) {
 	return "", false
 }
 
-const (
-	defaultStopTimeout = 10 * time.Second // as in Docker
-	// killTime is how long after the stop timeout Docker's SIGKILL may take.
-	killTime = 5 * time.Second
-)
-
-// SigKill is the number of SIGKILL.
-const SigKill = 9
-
-// Numbers of other signals on Linux.
+// Numbers of signals on Linux.
 const (
 	sigInt    = 2
+	sigKill   = 9
 	sigTerm   = 15
 	sigRTFrom = 34
 	sigRTTo   = 64
 )
 
-// stoppingAt reports whether the last run of the container has got a stop signal, and its stop timeout
-// has not ended at a time. A container that outlives the timeout has ignored the signal.
-func (c *Container) stoppingAt(at time.Time) bool {
+// gotStopSignal reports whether the last run of the container has got a stop signal. That counts until the
+// process ends: the time that Docker waits can come from the command or the daemon, and is not known here.
+func (c *Container) gotStopSignal() bool {
 	if len(c.Signals) == 0 {
 		return false
 	}
-	timeout := defaultStopTimeout
-	if c.Config.StopTimeout != nil {
-		timeout = time.Duration(*c.Config.StopTimeout) * time.Second
-	}
 
 	// Other signals usually ask for a reload. So may SIGQUIT: Java prints its threads.
-	stopSignals := []int{sigInt, SigKill, sigTerm, cmp.Or(signalNumber(c.Config.StopSignal), sigTerm)}
-	return slices.ContainsFunc(stopSignals, func(signal int) bool {
-		sent := c.Signals[signal]
-		return sent.After(c.State.StartedAt) && (timeout < 0 || at.Before(sent.Add(timeout+killTime)))
-	})
+	stopSignals := []int{sigInt, sigKill, sigTerm, cmp.Or(signalNumber(c.Config.StopSignal), sigTerm)}
+	return slices.ContainsFunc(stopSignals, func(signal int) bool { return c.Signals[signal].After(c.State.StartedAt) })
 }
 
 // signalNames are those of Linux, from the number 1 on.

@@ -6,15 +6,11 @@ import (
 	"maps"
 	"net/netip"
 	"slices"
-	"strings"
 
 	"github.com/gossip/gossip/agent/internal/registry/definition"
 	"github.com/gossip/gossip/agent/internal/system/phrase"
 	"github.com/gossip/gossip/agent/service"
 )
-
-// idPrefix begins the ID of each instance, which is docker:CONTAINER:PORT.
-const idPrefix = "docker:"
 
 // reportTTL is how long the watcher may be silent until 'gossip status' warns.
 const reportTTL = "1m"
@@ -35,15 +31,30 @@ type Instance struct {
 	Meta     map[string]string
 	// Refused is why the instance stays critical, or "".
 	Refused string
+	// Kept are the rules of an earlier version on which the instance depends.
+	Kept definition.KeptRules
 	// Definition is the JSON for the agent.
 	Definition string
 
 	addr netip.Addr // Address, or that of the member
 }
 
+// Registration is an instance of a container as the agent has it.
+type Registration struct {
+	service.Instance
+	Notes string // of its check "container"
+}
+
+// Registration returns what the agent has after it has accepted the Definition.
+func (i *Instance) Registration() Registration {
+	return Registration{service.Instance{ID: i.ID, Name: i.Name, Port: i.Port, Tags: i.Tags, Meta: i.Meta}, i.Kept.Notes()}
+}
+
 // define sets the Definition. portCheck may be nil.
 func (i *Instance) define(portCheck map[string]any) {
-	checks := []map[string]any{{"id": definition.ContainerCheckID(i.ID), "name": "container", "ttl": reportTTL}}
+	checks := []map[string]any{
+		{"id": definition.ContainerCheckID(i.ID), "name": "container", "ttl": reportTTL, "notes": i.Kept.Notes()},
+	}
 	if portCheck != nil {
 		portCheck["id"] = service.DefaultCheck(i.ID, i.Name).ID
 		checks = append(checks, portCheck)
@@ -78,13 +89,13 @@ func (i Instance) Refuse(reason string) Instance {
 }
 
 // IsRegisteredAs reports whether the agent has this instance, for the same process and port.
-func (i *Instance) IsRegisteredAs(registered service.Instance) bool {
+func (i *Instance) IsRegisteredAs(registered Registration) bool {
 	sameProcess := i.Meta[definition.ProcessMeta] == registered.Meta[definition.ProcessMeta]
 	return sameProcess && i.Port == registered.Port && i.hasLabelsOf(registered)
 }
 
 // hasLabelsOf reports whether a registered instance has the same name, tags and meta, apart from the process.
-func (i *Instance) hasLabelsOf(registered service.Instance) bool {
+func (i *Instance) hasLabelsOf(registered Registration) bool {
 	meta := maps.Clone(i.Meta)
 	meta[definition.ProcessMeta] = registered.Meta[definition.ProcessMeta]
 	return i.Name == registered.Name && slices.Equal(i.Tags, registered.Tags) && maps.Equal(meta, registered.Meta)
@@ -93,11 +104,12 @@ func (i *Instance) hasLabelsOf(registered service.Instance) bool {
 // Owns reports whether the watcher has registered an instance.
 func Owns(registered service.Instance) bool {
 	_, hasProcess := registered.Meta[definition.ProcessMeta]
-	return hasProcess && strings.HasPrefix(registered.ID, idPrefix)
+	_, _, isContainer := definition.SplitContainerID(registered.ID)
+	return hasProcess && isContainer
 }
 
 // ContainerOf returns the name of the container in the ID of an instance.
 func ContainerOf(id string) string {
-	name, _, _ := strings.Cut(strings.TrimPrefix(id, idPrefix), ":")
+	name, _, _ := definition.SplitContainerID(id)
 	return name
 }

@@ -13,7 +13,10 @@ import (
 	"github.com/gossip/gossip/agent/service"
 )
 
-var member = netip.MustParseAddr("10.0.0.1")
+var (
+	member  = netip.MustParseAddr("10.0.0.1")
+	member6 = netip.MustParseAddr("fd00::1")
+)
 
 // pairs reads "KEY=VALUE;KEY=VALUE", and puts SERVICE_ before each key that begins with a capital or a digit.
 func pairs(text string) map[string]string {
@@ -101,16 +104,23 @@ func TestLabels(t *testing.T) {
 		"no name":      {"TAGS=a;NAME=", onePort, "skipped: it has no label SERVICE_NAME"},
 		"compose run":  {"NAME=shop;com.docker.compose.oneoff=True", onePort, "skipped: it is from 'docker compose run'"},
 		"ignored":      {"NAME=shop;IGNORE=yes", onePort, "skipped: it has the label SERVICE_IGNORE"},
-		"ignored port": {"NAME=shop;90_IGNORE=1", twoPorts, "80 shop-80 :3000 tcp 3000 2s/10s"},
-		"all but one":  {"NAME=shop;IGNORE=1;90_IGNORE=", twoPorts, "90 shop-90 :4000 tcp 4000 2s/10s"},
-		"two ports":    {"NAME=shop;90_NAME=admin", twoPorts, "80 shop-80 :3000 tcp 3000 2s/10s | 90 admin :4000 tcp 4000 2s/10s"},
+		"ignored port": {"NAME=shop;90_IGNORE=1", twoPorts, "80 shop :3000 tcp 3000 2s/10s"},
+		"all but one":  {"NAME=shop;IGNORE=1;90_IGNORE=", twoPorts, "90 shop :4000 tcp 4000 2s/10s"},
+		"two ports":    {"NAME=shop", twoPorts, "80 shop-80 :3000 tcp 3000 2s/10s | 90 shop-90 :4000 tcp 4000 2s/10s"},
+		"two names":    {"NAME=shop;90_NAME=admin", twoPorts, "80 shop :3000 tcp 3000 2s/10s | 90 admin :4000 tcp 4000 2s/10s"},
 		"one of two":   {"80_NAME=shop", twoPorts, "80 shop :3000 tcp 3000 2s/10s"},
-		"UDP counts":   {"NAME=dns", "53/tcp=0.0.0.0:53 53/udp=0.0.0.0:53", "53 dns-53 :53 tcp 53 2s/10s"},
+		"beside UDP":   {"NAME=dns", "53/tcp=0.0.0.0:53 53/udp=0.0.0.0:53", "53 dns :53 tcp 53 2s/10s"},
 
 		"tags": {`NAME=shop;TAGS=route=shop.example.com/api, a\,b,,urlprefix-/x y`, onePort,
 			`80 shop :3000 ["route=shop.example.com/api" "a,b" "urlprefix-/x y"] tcp 3000 2s/10s`},
-		"meta":             {"NAME=shop;Region=EU;80_TIER=1;TIER=2", onePort, "80 shop :3000 region=EU tier=1 tcp 3000 2s/10s"},
-		"a preferred zone": {"NAME=shop;GOSSIP-PREFER-ZONE=2", onePort, "80 shop :3000 gossip-prefer-zone=2 tcp 3000 2s/10s"},
+		"the route of a port": {"NAME=s;80_TAGS=route=a;TAGS=v2", twoPorts,
+			`80 s-80 :3000 ["route=a"] tcp 3000 2s/10s | 90 s-90 :4000 ["v2"] tcp 4000 2s/10s`},
+		"a route beside an ignored port": {"NAME=s;TAGS=route=a;90_IGNORE=1", twoPorts, `80 s :3000 ["route=a"] tcp 3000 2s/10s`},
+		"skipped keys":                   {"NAME=shop;ID=x;80_CHECK_INITIAL_STATUS=passing;CHECK_DEREGISTER_AFTER=1m", onePort, "80 shop :3000 tcp 3000 2s/10s"},
+		"meta with a digit":              {"NAME=shop;2FA_MODE=on;WEIGHT=5", onePort, "80 shop :3000 2fa_mode=on weight=5 tcp 3000 2s/10s"},
+		"an ignored range":               {"IGNORE=1;80-90_NAME=shop", twoPorts, "skipped: it has no label SERVICE_NAME"},
+		"meta":                           {"NAME=shop;Region=EU;80_TIER=1;TIER=2", onePort, "80 shop :3000 region=EU tier=1 tcp 3000 2s/10s"},
+		"a preferred zone":               {"NAME=shop;GOSSIP-PREFER-ZONE=2", onePort, "80 shop :3000 gossip-prefer-zone=2 tcp 3000 2s/10s"},
 
 		"HTTP":  {"NAME=shop;CHECK_HTTP=/up?a=1;CHECK_INTERVAL=5s;CHECK_TIMEOUT=1s", onePort, "80 shop :3000 http /up?a=1 5s/1s"},
 		"HTTPS": {"NAME=shop;CHECK_HTTPS=/up", onePort, "80 shop :3000 http https://10.0.0.1:3000/up 2s/10s"},
@@ -125,7 +135,7 @@ func TestLabels(t *testing.T) {
 		"only loopback":      {"NAME=shop", "80/tcp=127.0.0.1:1", "80 shop 127.0.0.1:1 tcp 1 2s/10s"},
 		"Podman's addresses": {"NAME=shop", "80/tcp=:1", "80 shop :1 tcp 1 2s/10s"},
 	} {
-		if got := describe(t, Read(running("c", tt.labels, tt.ports), member)); got != tt.want {
+		if got := describe(t, Read(running("c", tt.labels, tt.ports), member, nil)); got != tt.want {
 			t.Errorf("%s:\n got %s\nwant %s", name, got, tt.want)
 		}
 	}
@@ -139,7 +149,7 @@ func TestOnlyPortsThatDockerChoosesAreDynamic(t *testing.T) {
 		if asked == "host" {
 			c.HostConfig.NetworkMode = asked
 		}
-		i := service.Instance{Meta: Read(c, member).Instances[0].Meta}
+		i := service.Instance{Meta: Read(c, member, nil).Instances[0].Meta}
 		if i.HasDynamicPort() != want {
 			t.Errorf("%q: got the meta %v", asked, i.Meta)
 		}
@@ -153,11 +163,13 @@ func TestIgnoredSettings(t *testing.T) {
 		t.Errorf("got %q", got)
 	}
 
-	c.ImageLabels = pairs("NAME=db;CHECK_HTTP=/up;other=x")
+	c.Config.Labels = pairs("NAME=shop;CHECK_HTTP=/up;REGION=eu;80_ID=x")
+	c.ImageLabels = pairs("NAME=db;CHECK_HTTP=/up;REGION=eu;other=x")
 	if err := json.Unmarshal([]byte(`{"Config": {"Env": ["PATH=/bin", "SERVICE_TAGS=secret"]}}`), c); err != nil {
 		t.Fatal(err)
 	}
-	want := "variables do not count: SERVICE_TAGS; labels that equal the image's do not count: SERVICE_CHECK_HTTP"
+	want := "variables do not count: SERVICE_TAGS; labels that equal the image's do not count: SERVICE_REGION; " +
+		"these labels have no effect: SERVICE_80_ID"
 	if got := c.Ignored(); got != want || strings.Contains(fmt.Sprint(c), "secret") {
 		t.Errorf("got %q for %v", got, c)
 	}
@@ -174,7 +186,9 @@ func TestRefusals(t *testing.T) {
 		{"CHECK_SCRIPT=curl -u secret", onePort, refused + "CHECK_SCRIPT is refused: use only CHECK_HTTP"},
 		{"80_CHECK_CMD=secret", onePort, refused + "80_CHECK_CMD is refused: use only"},
 		{"CHECK_TTL=30s", onePort, refused + "CHECK_TTL is refused"},
-		{"ID=x", onePort, refused + "ID is refused: the ID comes from the name"},
+		{"80-90_IGNORE=1", onePort, "80 shop :0 ! the label SERVICE_80-90_IGNORE is refused: a label is for one port"},
+		{"NAME=;30000-30002_NAME=game", onePort, "0 invalid-container-label :0 ! the label SERVICE_30000-30002_NAME is refused"},
+		{"NAME=;80,90_NAME=game", onePort, "0 invalid-container-label :0 ! the label SERVICE_80,90_NAME is refused"},
 		{"CHECK_HTTP=http://user:secret@db/", onePort, refused + "CHECK_HTTP is refused: expected a path"},
 		{"CHECK_HTTPS=@db/secret", onePort, refused + "CHECK_HTTPS is refused: expected a path"},
 		{"CHECK_TCP=db:5432", onePort, refused + "CHECK_TCP is refused: expected true"},
@@ -198,21 +212,21 @@ func TestRefusals(t *testing.T) {
 		{"3000_CHECK_HTTP=/", onePort, "3000 shop :0 ! the container does not publish its TCP port 3000"},
 		{"", "80/tcp=:::3006", "80 shop :0 ! the port 80 is not published for the IP version of this member"},
 	} {
-		got := describe(t, Read(running("c", "NAME=shop;"+tt.labels, tt.ports), member))
+		got := describe(t, Read(running("c", "NAME=shop;"+tt.labels, tt.ports), member, nil))
 		if !strings.HasPrefix(got, tt.want) || strings.Contains(got, "secret") {
 			t.Errorf("%.99s:\n got %s\nwant %s", tt.labels, got, tt.want)
 		}
 	}
 
 	long := running(strings.Repeat("c", 200), "NAME=shop", onePort)
-	if got := describe(t, Read(long, member)); !strings.HasPrefix(got, "skipped: its name is too long") {
+	if got := describe(t, Read(long, member, nil)); !strings.HasPrefix(got, "skipped: its name is too long") {
 		t.Errorf("a long name: got %s", got)
 	}
 }
 
 func TestRefusalHarmsNoOtherPort(t *testing.T) {
 	t.Parallel()
-	got := describe(t, Read(running("c", "80_NAME=shop;90_NAME=admin;90_ID=x", twoPorts), member))
+	got := describe(t, Read(running("c", "80_NAME=shop;90_NAME=admin;90_CHECK_TTL=1s", twoPorts), member, nil))
 	if want := "80 shop :3000 tcp 3000 2s/10s | 90 admin :4000 ! "; !strings.HasPrefix(got, want) {
 		t.Errorf("got %s, want %s", got, want)
 	}
@@ -226,22 +240,89 @@ func TestMemberWithIPv6(t *testing.T) {
 		"80/tcp=10.0.0.1:3000": "80 shop 10.0.0.1:3000 http https://10.0.0.1:3000/ 2s/10s",
 		"80/tcp=0.0.0.0:3000":  "80 shop :0 ! the port 80 is not published for the IP version of this member, fd00::1",
 	} {
-		if got := describe(t, Read(running("c", "NAME=shop;CHECK_HTTPS=/", ports), netip.MustParseAddr("fd00::1"))); got != want {
+		if got := describe(t, Read(running("c", "NAME=shop;CHECK_HTTPS=/", ports), member6, nil)); got != want {
 			t.Errorf("%s:\n got %s\nwant %s", ports, got, want)
 		}
 	}
 }
 
-func TestLabelsOfTheImageDoNotCount(t *testing.T) {
+// withImage gives a container the labels of an image, as Docker does.
+func withImage(c *Container, labels string) *Container {
+	c.ImageLabels = pairs(labels)
+	all := pairs(labels)
+	maps.Copy(all, c.Config.Labels)
+	c.Config.Labels = all
+	return c
+}
+
+func TestLabelsOfTheImage(t *testing.T) {
 	t.Parallel()
-	for labels, want := range map[string]string{
-		"NAME=db;TAGS=primary":   "skipped: it has no label SERVICE_NAME of its own",
-		"NAME=shop;TAGS=primary": "80 shop :3000 tcp 3000 2s/10s",
+	const tcp = "80 shop :3000 tcp 3000 2s/10s"
+	for name, tt := range map[string]struct{ image, own, ports, want string }{
+		"a name":            {"NAME=db;80_NAME=db;CHECK_HTTP=/", "", onePort, "skipped: it has no label SERVICE_NAME of its own"},
+		"tags and meta":     {"NAME=db;TAGS=primary;80_TAGS=route=a;REGION=eu", "NAME=shop", onePort, tcp},
+		"what is refused":   {"CHECK_SCRIPT=true;80-90_NAME=db", "NAME=shop", onePort, tcp},
+		"IGNORE for all":    {"IGNORE=1", "NAME=shop", onePort, tcp},
+		"a check":           {"CHECK_HTTP=/up;80_CHECK_INTERVAL=5s", "NAME=shop", onePort, "80 shop :3000 http /up 5s/10s"},
+		"the user's, too":   {"CHECK_HTTP=/up", "NAME=shop;CHECK_HTTP=/up", onePort, "80 shop :3000 http /up 2s/10s"},
+		"the user's kind":   {"80_CHECK_HTTP=/up", "NAME=shop;CHECK_TCP=true", onePort, tcp},
+		"the user's path":   {"80_CHECK_HTTP=/up", "NAME=shop;CHECK_HTTP=/ok", onePort, "80 shop :3000 http /ok 2s/10s"},
+		"an emptied check":  {"CHECK_HTTP=/up", "NAME=shop;CHECK_HTTP=", onePort, tcp},
+		"an ignored port":   {"90_IGNORE=1", "NAME=shop", twoPorts, tcp},
+		"an unset variable": {"90_IGNORE=1", "NAME=shop;IGNORE=", twoPorts, tcp},
+		"the user wants it": {"90_IGNORE=1", "90_NAME=shop;90_IGNORE=", twoPorts, "90 shop :4000 tcp 4000 2s/10s"},
+		"a closed port":     {"90_CHECK_HTTP=/up", "NAME=shop", onePort, tcp},
+		"host networking":   {"22_CHECK_TCP=true", "NAME=shop;80_TAGS=", "host", "80 shop :80 tcp 80 2s/10s"},
 	} {
-		c := running("c", labels, onePort)
-		c.ImageLabels = pairs("NAME=db;TAGS=primary")
-		if got := describe(t, Read(c, member)); got != want {
-			t.Errorf("%s:\n got %s\nwant %s", labels, got, want)
+		c := withImage(running("c", tt.own, tt.ports), tt.image)
+		if got := describe(t, Read(c, member, nil)); got != tt.want {
+			t.Errorf("%s:\n got %s\nwant %s", name, got, tt.want)
+		}
+	}
+}
+
+// Of two services with one route, a load balancer takes the first, which may be the admin port.
+func TestRouteForAllPortsNeedsOneInstance(t *testing.T) {
+	t.Parallel()
+	for labels, want := range map[string][]string{
+		"NAME=shop;TAGS=v2,route=a":              {"SERVICE_80_TAGS", "SERVICE_90_TAGS"},
+		"NAME=shop;TAGS=urlprefix-/":             {"SERVICE_80_TAGS", "SERVICE_90_TAGS"},
+		"80_NAME=shop;90_NAME=shop;TAGS=route=a": {"SERVICE_80_TAGS", "SERVICE_90_TAGS"},
+		"NAME=shop;TAGS=route=a;80_TAGS=v2":      {"", "SERVICE_90_TAGS"},
+	} {
+		for n, i := range Read(running("c", labels, twoPorts), member, nil).Instances {
+			if (i.Refused == "") != (want[n] == "") || !strings.Contains(i.Refused, want[n]) || strings.Contains(i.Definition, "route=") {
+				t.Errorf("%s: got %q for %s", labels, i.Refused, i.Definition)
+			}
+		}
+	}
+
+	// A label for a port that is not published is refused alone.
+	got := describe(t, Read(running("c", "NAME=shop;TAGS=route=a;99_CHECK_HTTP=/", onePort), member, nil))
+	if want := `80 shop :3000 ["route=a"] tcp 3000 2s/10s | 99 shop :0 ! the container does not publish`; !strings.HasPrefix(got, want) {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}
+
+func TestLimitOfInstances(t *testing.T) {
+	t.Parallel()
+	for _, tt := range []struct {
+		labels           string
+		ports, instances int
+		refused          bool
+	}{
+		{"NAME=game", 256, 256, false},
+		{"NAME=game", 257, 1, true},
+		{"NAME=game;1000_IGNORE=1", 257, 256, false},
+		{"1000_NAME=game", 1000, 1, false},
+	} {
+		var ports strings.Builder
+		for n := range tt.ports {
+			fmt.Fprintf(&ports, "%d/tcp=0.0.0.0:%[1]d ", 1000+n)
+		}
+		got := Read(running("c", tt.labels, ports.String()), member, nil).Instances
+		if len(got) != tt.instances || (got[0].Refused != "") != tt.refused {
+			t.Errorf("%+v: got %d instances, and %q", tt, len(got), got[0].Refused)
 		}
 	}
 }
@@ -258,7 +339,7 @@ func TestAnswerOfDocker(t *testing.T) {
 	if err := json.Unmarshal([]byte(answer), c); err != nil {
 		t.Fatal(err)
 	}
-	if got, want := describe(t, Read(c, member)), "80 shop :32768 tcp 32768 2s/10s"; got != want {
+	if got, want := describe(t, Read(c, member, nil)), "80 shop :32768 tcp 32768 2s/10s"; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
 
@@ -266,7 +347,7 @@ func TestAnswerOfDocker(t *testing.T) {
 	c.Process = ""
 	c.NetworkSettings.Ports = nil
 	c.HostConfig.PublishAllPorts = true
-	if got, want := describe(t, Read(c, member)), "80 shop-80 :0 | 90 shop-90 :0"; got != want {
+	if got, want := describe(t, Read(c, member, nil)), "80 shop-80 :0 | 90 shop-90 :0"; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
 }

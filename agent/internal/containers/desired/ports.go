@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"net/netip"
 	"slices"
 	"strconv"
@@ -15,9 +16,9 @@ const noPort = "0"
 
 func (c *Container) usesHostNetwork() bool { return c.HostConfig.NetworkMode == "host" }
 
-// published returns the published ports of the container, such as "8080/tcp". Docker forgets the
+// publishedPorts returns the published ports of the container, such as "8080/tcp". Docker forgets the
 // bindings at the exit, so it also uses the settings. labelled are the ports that labels name.
-func (c *Container) published(labelled []string) map[string]bool {
+func (c *Container) publishedPorts(labelled []string) map[string]bool {
 	ports := map[string]bool{}
 	if c.usesHostNetwork() {
 		for _, port := range labelled {
@@ -61,45 +62,101 @@ func candidates(published map[string]bool, labelled []string) []string {
 	return slices.Compact(ports)
 }
 
-// endpoint returns where clients reach a TCP port of the running container.
-func (c *Container) endpoint(port string, member netip.Addr) (netip.AddrPort, error) {
+// endpoint is where clients reach a TCP port of a running container.
+type endpoint struct {
+	netip.AddrPort
+	// behindProxy is the port at the container's own address, if Docker's proxy may serve the endpoint. That
+	// accepts each connection, even if no program listens, so a TCP check must bypass it.
+	behindProxy netip.AddrPort
+}
+
+// endpoint chooses one of the bindings of a port.
+func (c *Container) endpoint(port string, member netip.Addr) (endpoint, error) {
 	bindings := c.NetworkSettings.Ports[port+"/tcp"]
 	switch {
 	case port == noPort && c.usesHostNetwork():
-		return netip.AddrPort{}, fmt.Errorf("with host networking, a label must name the port, as in %s8080_NAME", labelPrefix)
+		return endpoint{}, fmt.Errorf("with host networking, a label must name the port, as in %s8080_NAME", labelPrefix)
 	case port == noPort:
-		return netip.AddrPort{}, errors.New("the container publishes no TCP port; add -p, or ports in Compose")
+		return endpoint{}, errors.New("the container publishes no TCP port; add -p, or ports in Compose")
 	case c.usesHostNetwork():
+		if _, valid := parsePort(port); !valid {
+			return endpoint{}, fmt.Errorf("%q is not a port from 1 to 65535", port)
+		}
 		bindings = []Binding{{HostPort: port}}
 	case len(bindings) == 0:
-		return netip.AddrPort{}, fmt.Errorf("the container does not publish its TCP port %s; "+
+		return endpoint{}, fmt.Errorf("the container does not publish its TCP port %s; "+
 			"a label must name the port inside the container", port)
 	}
 
-	var usable []netip.AddrPort
+	var usable []endpoint
+	var note string
 	for _, b := range bindings {
-		number, err := strconv.ParseUint(b.HostPort, 10, 16)
-		if err != nil || number == 0 {
-			return netip.AddrPort{}, fmt.Errorf("%q is not a port from 1 to 65535", b.HostPort)
+		number, bound := parsePort(b.HostPort)
+		if !bound {
+			note = "; the gateway mode routed binds no port of the host"
+			continue
 		}
+
 		addr, err := netip.ParseAddr(b.HostIP)
-		addr = addr.Unmap()
-		switch {
-		case err != nil, addr.IsUnspecified() && addr.Is4() == member.Is4(): // Podman has "" for all addresses
-			addr = member
-		case addr.IsUnspecified():
-			continue // the member has no address of that family
+		if err != nil { // Podman and host networking have "" for all addresses, and no proxy
+			usable = append(usable, endpoint{AddrPort: netip.AddrPortFrom(member, number)})
+			continue
 		}
-		usable = append(usable, netip.AddrPortFrom(addr, uint16(number)))
+		addr = addr.Unmap()
+		if addr.IsUnspecified() {
+			if addr.Is4() != member.Is4() {
+				continue // the member has no address of that family
+			}
+			addr = member
+		}
+		usable = append(usable, endpoint{netip.AddrPortFrom(addr, number), c.behindProxy(addr, port)})
 	}
 	if len(usable) == 0 {
-		return netip.AddrPort{}, fmt.Errorf("the port %s is not published for the IP version of this member, %s", port, member)
+		return endpoint{}, fmt.Errorf("the port %s is not published for the IP version of this member, %s%s", port, member, note)
 	}
 
 	// Docker's order may change, and the choice must not.
-	return slices.MinFunc(usable, func(a, b netip.AddrPort) int {
-		return cmp.Or(distance(a.Addr(), member)-distance(b.Addr(), member), a.Compare(b))
+	return slices.MinFunc(usable, func(a, b endpoint) int {
+		return cmp.Or(distance(a.Addr(), member)-distance(b.Addr(), member), a.Compare(b.AddrPort))
 	}), nil
+}
+
+func parsePort(text string) (port uint16, valid bool) {
+	number, err := strconv.ParseUint(text, 10, 16)
+	return uint16(number), err == nil && number != 0
+}
+
+// behindProxy returns endpoint.behindProxy for an address of the host. The kernel forwards only IPv4 outside
+// loopback in each set-up of Docker. The result is not valid for that, or if the container's address is not known.
+func (c *Container) behindProxy(host netip.Addr, port string) netip.AddrPort {
+	if host.Is4() && !host.IsLoopback() {
+		return netip.AddrPort{}
+	}
+
+	network := c.gatewayNetwork()
+	target := network.IPAddress
+	if host.Is6() {
+		target = cmp.Or(network.GlobalIPv6Address, target)
+	}
+	addr, _ := netip.ParseAddr(target)
+	number, _ := parsePort(port)
+	return netip.AddrPortFrom(addr, number)
+}
+
+// gatewayNetwork returns the network into which Docker forwards the published ports, or the zero value. Of
+// those with a gateway, Docker prefers the highest priority, then one with IPv6, and then the first name.
+func (c *Container) gatewayNetwork() (best Network) {
+	for _, name := range slices.Sorted(maps.Keys(c.NetworkSettings.Networks)) {
+		n := c.NetworkSettings.Networks[name]
+		if n.Gateway == "" && n.IPv6Gateway == "" {
+			continue
+		}
+		addsIPv6 := n.GwPriority == best.GwPriority && n.IPv6Gateway != "" && best.IPv6Gateway == ""
+		if best == (Network{}) || n.GwPriority > best.GwPriority || addsIPv6 {
+			best = n
+		}
+	}
+	return best
 }
 
 // hasFixedPort reports whether the user has chosen the host's port, and not Docker.

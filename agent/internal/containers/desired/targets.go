@@ -7,13 +7,12 @@ import (
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/registry/definition"
-	"github.com/gossip/gossip/agent/service"
 )
 
 // Host is what decides about instances, besides the containers.
 type Host struct {
 	// Registered has the instances that the watcher owns on the agent, by ID.
-	Registered map[string]service.Instance
+	Registered map[string]Registration
 	// Configured has the names of the services in the agent's files. These win over labels, or a
 	// container that 'service init' has published would get two instances.
 	Configured []string
@@ -58,7 +57,7 @@ type Target struct {
 //
 // A removed container is deregistered at once. Its instance need not become critical first, because
 // gossip-lbsync lets a deregistered server bypass its guards.
-func Targets(containers []*Container, h Host, now time.Time) map[string]Target {
+func Targets(containers []*Container, h Host) map[string]Target {
 	targets := make(map[string]Target, len(containers))
 	decided := make(map[string]bool, len(containers)) // by the name in the IDs
 
@@ -67,7 +66,7 @@ func Targets(containers []*Container, h Host, now time.Time) map[string]Target {
 	for _, c := range containers {
 		if c.Process != "" && h.trusts(c) {
 			decided[c.ShortName()] = true
-			h.addOffer(targets, c, now)
+			h.addOffer(targets, c)
 		} else {
 			others = append(others, c)
 		}
@@ -93,7 +92,7 @@ func Targets(containers []*Container, h Host, now time.Time) map[string]Target {
 		}
 		decided[name] = true
 
-		problem, planned := c.Problem(now)
+		problem, planned := c.Problem()
 		for _, id := range registered[name] {
 			state := api.ContainerState{ID: id, Problem: problem, Planned: planned}
 			if c.Process != "" && h.Registered[id].Meta[definition.ProcessMeta] != c.Process {
@@ -105,7 +104,7 @@ func Targets(containers []*Container, h Host, now time.Time) map[string]Target {
 		// A container may crash before the watcher has seen it run.
 		crashed := inspected && !planned && (c.State.Status == "restarting" || c.State.FinishedAt.After(h.Since))
 		if len(registered[name]) == 0 && crashed && !c.ImageGone {
-			h.addOffer(targets, c, now)
+			h.addOffer(targets, c)
 		}
 	}
 	return targets
@@ -121,9 +120,28 @@ func (h Host) trusts(c *Container) bool {
 	return !c.ImageGone || !slices.ContainsFunc(c.Offer.Instances, unproven)
 }
 
+// Unpublished returns why a running container lacks the instances that its labels ask for, or "". No
+// instance can show these reasons.
+func (h Host) Unpublished(c *Container) string {
+	if c.Process == "" {
+		return ""
+	}
+	if c.Offer.Skipped == longName {
+		return longName
+	}
+
+	// If the container has an instance, the other ports may have only labels of the image.
+	registered := func(i Instance) bool { return h.Registered[i.ID].ID != "" }
+	needed := func(i Instance) bool { return h.Replaces(&i) == "" }
+	if c.ImageGone && !slices.ContainsFunc(c.Offer.Instances, registered) && slices.ContainsFunc(c.Offer.Instances, needed) {
+		return ImageGone
+	}
+	return ""
+}
+
 // addOffer adds the instances that a container asks for.
-func (h Host) addOffer(targets map[string]Target, c *Container, now time.Time) {
-	problem, planned := c.Problem(now)
+func (h Host) addOffer(targets map[string]Target, c *Container) {
+	problem, planned := c.Problem()
 	for n := range c.Offer.Instances {
 		i := &c.Offer.Instances[n]
 		if h.Replaces(i) != "" {

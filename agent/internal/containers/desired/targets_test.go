@@ -7,8 +7,6 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/gossip/gossip/agent/service"
 )
 
 func at(second int) time.Time { return time.Unix(1e9+int64(second), 0) }
@@ -23,43 +21,45 @@ func exit(c *Container, second, code int) {
 
 func TestProblem(t *testing.T) {
 	t.Parallel()
-	const stopped = "planned: the container was stopped"
+	const stopped = "planned: the container has got a stop signal"
 	signal := func(number, second int, stopSignal string) func(*Container) {
 		return func(c *Container) {
 			c.Signals[number] = at(second)
 			c.Config.StopSignal = stopSignal
 		}
 	}
-	timeout := func(seconds int) func(*Container) { return func(c *Container) { c.Config.StopTimeout = &seconds } }
+	stopEnds := func(c *Container) { c.StoppedAt = at(3) }
 	exits := func(second int) func(*Container) { return func(c *Container) { exit(c, second, 3) } }
 	health := func(status string) func(*Container) { return func(c *Container) { c.State.Health.Status = status } }
 	type steps = []func(*Container)
 
-	// The container has started at 0, and it is 100 now.
+	// The container has started at 0.
 	for name, tt := range map[string]struct {
 		steps steps
 		want  string
 	}{
-		"runs":                   {nil, ""},
-		"healthy":                {steps{health("healthy")}, ""},
-		"starting":               {steps{health("starting")}, "the HEALTHCHECK has not passed yet"},
-		"unhealthy":              {steps{health("unhealthy")}, "the HEALTHCHECK fails"},
-		"paused":                 {steps{func(c *Container) { c.State.Status = "paused" }}, "planned: the container is paused"},
-		"TERM":                   {steps{signal(15, 99, "")}, stopped},
-		"HUP":                    {steps{signal(1, 99, "")}, ""},
-		"QUIT for Java":          {steps{signal(3, 99, "")}, ""},
-		"QUIT for nginx":         {steps{signal(3, 99, "SIGQUIT")}, stopped},
-		"WINCH for Apache":       {steps{signal(28, 99, "winch")}, stopped},
-		"systemd":                {steps{signal(37, 99, "SIGRTMIN+3")}, stopped},
-		"a number":               {steps{signal(10, 99, "10")}, stopped},
-		"of an earlier run":      {steps{signal(15, -1, ""), timeout(-1)}, ""},
-		"outlives its timeout":   {steps{signal(15, 84, "")}, ""},
-		"has a long timeout":     {steps{signal(15, 50, ""), timeout(60)}, stopped},
-		"has no timeout":         {steps{signal(15, 1, ""), timeout(-1)}, stopped},
-		"was stopped long ago":   {steps{signal(15, 1, ""), exits(2)}, stopped},
-		"crashes":                {steps{exits(2)}, "the container has exited with code 3"},
-		"outlives, then crashes": {steps{signal(15, 1, ""), exits(50)}, "the container has exited with code 3"},
-		"Docker lags behind":     {steps{func(c *Container) { c.Process = "" }}, "the container has exited"},
+		"runs":                    {nil, ""},
+		"healthy":                 {steps{health("healthy")}, ""},
+		"starting":                {steps{health("starting")}, "the HEALTHCHECK has not passed yet"},
+		"unhealthy":               {steps{health("unhealthy")}, "the HEALTHCHECK fails"},
+		"paused":                  {steps{func(c *Container) { c.State.Status = "paused" }}, "planned: the container is paused"},
+		"TERM":                    {steps{signal(15, 99, "")}, stopped},
+		"HUP":                     {steps{signal(1, 99, "")}, ""},
+		"QUIT for Java":           {steps{signal(3, 99, "")}, ""},
+		"QUIT for nginx":          {steps{signal(3, 99, "SIGQUIT")}, stopped},
+		"WINCH for Apache":        {steps{signal(28, 99, "winch")}, stopped},
+		"systemd":                 {steps{signal(37, 99, "SIGRTMIN+3")}, stopped},
+		"a number":                {steps{signal(10, 99, "10")}, stopped},
+		"of an earlier run":       {steps{signal(15, -1, "")}, ""},
+		"takes long to stop":      {steps{signal(15, 1, "")}, stopped},
+		"INT":                     {steps{signal(2, 1, "SIGQUIT")}, stopped},
+		"Podman is stopping it":   {steps{func(c *Container) { c.State.Status = "stopping" }}, stopped},
+		"only the stop is known":  {steps{exits(2), stopEnds}, stopped},
+		"the last stop ends late": {steps{stopEnds}, ""},
+		"was stopped long ago":    {steps{signal(15, 1, ""), exits(2)}, stopped},
+		"crashes":                 {steps{exits(2)}, "the container has exited with code 3"},
+		"reloads, then crashes":   {steps{signal(1, 1, ""), exits(50)}, "the container has exited with code 3"},
+		"Docker lags behind":      {steps{func(c *Container) { c.Process = "" }}, "the container has exited"},
 	} {
 		c := running("c", "", "")
 		c.State.StartedAt = at(0)
@@ -67,7 +67,7 @@ func TestProblem(t *testing.T) {
 		for _, step := range tt.steps {
 			step(c)
 		}
-		got, planned := c.Problem(at(100))
+		got, planned := c.Problem()
 		if planned {
 			got = "planned: " + got
 		}
@@ -84,7 +84,7 @@ func TestTargets(t *testing.T) {
 		if change != nil {
 			change(c)
 		}
-		c.Offer = Read(c, member)
+		c.Offer = Read(c, member, nil)
 		return c
 	}
 	shop := func(change func(*Container)) *Container { return container("c", "NAME=shop", change) }
@@ -111,7 +111,7 @@ func TestTargets(t *testing.T) {
 		want       string
 	}{
 		"starts":                {list{shop(nil)}, false, "", "register"},
-		"is refused":            {list{container("c", "NAME=shop;ID=1", nil)}, false, "", "register the label SERVICE_ID"},
+		"is refused":            {list{container("c", "NAME=shop;CHECK_TTL=1s", nil)}, false, "", "register the label SERVICE_CHECK_TTL"},
 		"is created":            {list{uninspected("c", StatusCreated)}, false, "", "none"},
 		"exits":                 {list{shop(exitsAt(-9))}, true, "", "keep " + crashed},
 		"crashes at once":       {list{shop(exitsAt(9))}, false, "", "register " + crashed},
@@ -131,12 +131,12 @@ func TestTargets(t *testing.T) {
 		"its lost image had labels":   {list{container("c", "NAME=shop;TAGS=a", lostImage)}, true, "", "keep"},
 		"the same, and has restarted": {list{container("c", "NAME=shop;TAGS=a", restartedWithoutImage)}, true, "", "keep the image was deleted"},
 	} {
-		h := Host{Registered: map[string]service.Instance{}, Configured: strings.Fields(tt.configured), Since: at(0)}
+		h := Host{Registered: map[string]Registration{}, Configured: strings.Fields(tt.configured), Since: at(0)}
 		if i := shop(nil).Offer.Instances[0]; tt.registered {
-			h.Registered[i.ID] = service.Instance{ID: i.ID, Name: i.Name, Port: i.Port, Meta: i.Meta}
+			h.Registered[i.ID] = i.Registration()
 		}
 
-		targets := Targets(tt.containers, h, at(10))
+		targets := Targets(tt.containers, h)
 		target, found := targets["docker:c:80"]
 		got := "register"
 		switch {

@@ -2,6 +2,7 @@ package definition
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/gossip/gossip/agent/service"
@@ -15,6 +16,19 @@ const ProcessMeta = "gossip-process"
 func (s Service) HasProcess() bool {
 	_, tied := s.Meta[ProcessMeta]
 	return tied
+}
+
+// containerPrefix begins the ID of each instance of a container.
+const containerPrefix = "docker:"
+
+// ContainerID returns the ID of the instance for a port inside a container.
+func ContainerID(container, port string) string { return containerPrefix + container + ":" + port }
+
+// SplitContainerID is the reverse of ContainerID. found is false for the ID of another instance.
+func SplitContainerID(id string) (container, port string, found bool) {
+	rest, found := strings.CutPrefix(id, containerPrefix)
+	container, port, _ = strings.Cut(rest, ":")
+	return container, port, found
 }
 
 // ContainerCheckID returns the ID of the ttl check that has the state of a service's container.

@@ -29,8 +29,11 @@ const (
 	UndoSpace          = "undo-space"
 )
 
-// ContainersFailing means that the watcher of containers on this host cannot follow some container.
+// ContainersFailing means that the watcher of containers on this host cannot read or publish some container.
 const ContainersFailing = "containers-failing"
+
+// ContainersOldLabels means that a container keeps a name or route that its labels would not get on a new host.
+const ContainersOldLabels = "containers-old-labels"
 
 // ContainersUnwatched means that the watcher of containers on a member is silent.
 const ContainersUnwatched = "containers-unwatched"

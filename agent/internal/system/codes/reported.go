@@ -9,6 +9,7 @@ var InStatus = append([]string{
 	LoopbackInstances, NoHosts, WrongImage, PartDown, OneShotFailed, Tolerated, Drift, NotKnown,
 	HandlerMissing, ReleaseMissing, InstallFailing, RolloutPaused, RollingBack, UndoSpace,
 	ContainersFailing,
+	ContainersOldLabels,
 	ContainersUnwatched,
 
 	MembersFailed, MembersFlapping, MembersSilent, MembersOpen,

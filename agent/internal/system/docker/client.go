@@ -23,6 +23,11 @@ const maxAnswer = 16 << 20
 // ErrNotFound means that Docker has no such object. The connection stays usable.
 var ErrNotFound = errors.New("not found")
 
+// noAnswerError is the failure of a request before the daemon has begun to answer.
+type noAnswerError struct{ error }
+
+func (e noAnswerError) Unwrap() error { return e.error }
+
 // Dial connects to a daemon.
 type Dial func(context.Context) (net.Conn, error)
 
@@ -48,7 +53,7 @@ func (c *Client) Connect(ctx context.Context) error {
 	c.conn = conn
 	c.reader = bufio.NewReader(conn)
 	c.version = ""
-	return c.request(ctx, "/_ping", func(r *http.Response) error {
+	return c.request(ctx, "/_ping", AnswerTimeout, func(r *http.Response) error {
 		c.version = "/v" + r.Header.Get("Api-Version")
 		return nil
 	})
@@ -67,18 +72,18 @@ func (c *Client) Close() {
 
 // request sends a GET, and passes a successful response to read. If ctx ends, it closes the
 // connection.
-func (c *Client) request(ctx context.Context, path string, read func(*http.Response) error) error {
+func (c *Client) request(ctx context.Context, path string, timeout time.Duration, read func(*http.Response) error) error {
 	conn := c.conn
 	stop := context.AfterFunc(ctx, func() { conn.Close() })
 	defer stop()
 
-	_ = conn.SetDeadline(time.Now().Add(AnswerTimeout))
+	_ = conn.SetDeadline(time.Now().Add(timeout))
 	if _, err := fmt.Fprintf(conn, "GET %s%s HTTP/1.1\r\nHost: docker\r\n\r\n", c.version, path); err != nil {
-		return err
+		return noAnswerError{err}
 	}
 	r, err := http.ReadResponse(c.reader, nil)
 	if err != nil {
-		return err
+		return noAnswerError{err}
 	}
 	defer r.Body.Close()
 
@@ -93,7 +98,7 @@ func (c *Client) request(ctx context.Context, path string, read func(*http.Respo
 
 // Each passes on the JSON values of an answer as they arrive. The client must be connected.
 func Each[T any](ctx context.Context, c *Client, path string, use func(T)) error {
-	return c.request(ctx, path, func(r *http.Response) error {
+	return c.request(ctx, path, AnswerTimeout, func(r *http.Response) error {
 		values := json.NewDecoder(io.LimitReader(r.Body, maxAnswer))
 		for {
 			var v T
