@@ -61,6 +61,7 @@ func (c *cluster) watcherJourney() {
 		{"labels", w.labels}, {"bad labels", w.badLabels}, {"health", w.health}, {"signals", w.signals},
 		{"restarts", w.restarts}, {"crashes", w.crashes}, {"restarts of gossip", w.restartsOfGossip},
 		{"reused port", w.reusedPort}, {"restarts of Docker", w.restartsOfDocker},
+		{"rebuilt image", w.rebuiltImage}, {"private agent", w.privateAgent},
 		{"off", w.off}, {"downgrade", w.downgrade}, {"cost", w.cost}, {"dynamic port", w.dynamicPort},
 	}
 	for i, s := range steps {
@@ -139,11 +140,13 @@ func (w watcher) labels() {
 	w.start("host", "--network host -e PORT=9005 -l SERVICE_9005_NAME=host -l SERVICE_9005_CHECK_HTTP=/health")
 	w.start("dual", "-p [::]:9006:8080 -p 0.0.0.0:9007:8080 -l SERVICE_NAME=dual")
 	w.start("six", "-p [fd00::11]:9008:8080 -l SERVICE_NAME=six -l SERVICE_CHECK_HTTP=/health")
+	w.start("proxied", "-p [fd00::11]:9009:8080 -p 127.0.0.1:9010:8081 -p [fd00::11]:9011:8082 -l SERVICE_NAME=proxied")
 
-	// Nothing listens at port 8081, although Docker's proxy accepts connections.
+	// Nothing listens at the ports 8081 and 8082, although Docker's proxy accepts connections.
 	const list = `gossip service ls -all | awk '$1 == "web-1" {print $2, $4, /passing/ ? "passing" : "critical"}' | sort | paste -sd,`
 	w.await(edge, `echo "[$(`+list+`)]" | sed 's/own :[0-9]*/own/'`, "[dual :9007 passing,host :9005 passing,meta :9001 passing,"+
-		"own passing,ports-8080 :9002 passing,ports-8081 :9003 critical,six [fd00::11]:9008 passing]")
+		"own passing,ports-8080 :9002 passing,ports-8081 :9003 critical,proxied-8080 [fd00::11]:9009 passing,"+
+		"proxied-8081 127.0.0.1:9010 critical,proxied-8082 [fd00::11]:9011 critical,six [fd00::11]:9008 passing]")
 	w.await(edge, "curl -fsS http://host.service.gossip:9005/ http://dual.service.gossip:9007/", "host dual")
 	w.await(edge, "dig +short AAAA six.service.gossip", "fd00::11")
 
@@ -164,6 +167,8 @@ func (w watcher) badLabels() {
 		{"script", "'SERVICE_CHECK_SCRIPT=touch /tmp/ran'", "SERVICE_CHECK_SCRIPT is refused"},
 		{"url", "SERVICE_CHECK_HTTP=http://10.0.0.12:8080/", "not a URL"},
 		{"process", "SERVICE_gossip-process=1", "SERVICE_gossip-process is refused"},
+		{"range", "SERVICE_8080-8082_IGNORE=true", "SERVICE_8080-8082_IGNORE is refused"},
+		{"admin", "SERVICE_9090_NAME=admin -p 9090", "SERVICE_8080_TAGS"},
 		{"name", "'SERVICE_NAME=my shop!'", "SERVICE_NAME is refused"},
 	}
 	for _, b := range bad {
@@ -216,7 +221,11 @@ func (w watcher) signals() {
 	}
 	w.Logf("the container got %d requests after its stop signal", len(list.from("slow").after(signalled)))
 
-	w.awaitAnswers("slow", "stable") // it has outlived its stop timeout
+	// Docker's time limit for a stop is not known, so the signal counts until the process ends.
+	w.keepsAnswers(5*time.Second, "stable")
+	w.has("slow", "critical", "stop signal")
+	w.run(web1, "docker restart slow")
+	w.awaitAnswers("slow", "stable")
 }
 
 // restarts must not count as flapping, whether the program ends slowly or at once.
@@ -238,7 +247,7 @@ func (w watcher) restarts() {
 	}
 
 	w.run(web1, "docker stop busy")
-	w.has("busy", "critical", "was stopped")
+	w.has("busy", "critical", "stop signal")
 	w.awaitAnswers("stable")
 }
 
@@ -294,6 +303,7 @@ func (w watcher) restartsOfDocker() {
 
 	// Each connection to the socket would start Docker.
 	w.await(web1, "! sudo gossip containers ls", "Docker daemon does not run")
+	w.await(web1, "gossip status", "Docker daemon does not run")
 	w.run(web1, "sudo gossip containers on")
 	w.keepsAnswers(3*time.Second, "back", "stable")
 	w.await(web1, "systemctl show -P ActiveState docker.socket docker | xargs", "active inactive")
