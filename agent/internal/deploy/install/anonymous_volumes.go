@@ -5,9 +5,9 @@ import (
 	"context"
 	"crypto/sha256"
 	"errors"
-	"fmt"
 	"io"
 	"maps"
+	"path"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -30,12 +30,21 @@ type hidingVolume struct {
 	Unknown bool   `json:"unknown,omitempty"` // the images could not be compared
 }
 
-// checkAnonymousVolumes returns a RefusedError if a volume would hide files of a deploy. It needs the
-// plan and the new images. Without anonymous volumes, it runs no command.
+// checkAnonymousVolumes returns a RefusedError if a new container would lack the data of a volume, or
+// if a volume would hide files of a deploy. It needs the plan and the new images. Without anonymous
+// volumes, it runs no command.
 func (r *replacement) checkAnonymousVolumes(ctx context.Context) error {
-	if !r.order.Deploys() {
-		return nil
+	if r.order.Deploys() || r.order.guardsData {
+		r.objectToDroppedVolumes(ctx)
 	}
+	if r.order.Deploys() {
+		r.objectToHidingVolumes(ctx)
+	}
+	return r.order.refusal(r.order.findings)
+}
+
+// objectToHidingVolumes objects to each volume that would hide files of the new image.
+func (r *replacement) objectToHidingVolumes(ctx context.Context) {
 	if r.download.Hiding == nil {
 		r.download.Hiding = r.findHidingVolumes(ctx)
 	}
@@ -58,7 +67,6 @@ func (r *replacement) checkAnonymousVolumes(ctx context.Context) error {
 		problem := volume + " hides files that the new image changes, so the old files stay in use"
 		r.order.findings.Object(force.HiddenFiles, isNew, problem, remedy)
 	}
-	return r.order.refusal(r.order.findings)
 }
 
 // findHidingVolumes compares the images of the containers to replace. The result is nil only if none
@@ -101,8 +109,8 @@ func (p project) inherits(s compose.Service, next image, target string) bool {
 
 // hasVolume reports whether the image has a VOLUME at a clean path.
 func (i image) hasVolume(target string) bool {
-	return slices.ContainsFunc(slices.Collect(maps.Keys(i.Config.Volumes)), func(path string) bool {
-		return filepath.Clean(path) == target
+	return slices.ContainsFunc(slices.Collect(maps.Keys(i.Config.Volumes)), func(volume string) bool {
+		return filepath.Clean(volume) == target
 	})
 }
 
@@ -116,9 +124,17 @@ func (in Installer) differBelow(ctx context.Context, dir, oldID, nextID string) 
 	return !maps.Equal(old, next), err
 }
 
-// filesBelow returns digests of the files that an image puts into a new volume. It reads them from a
+// imageFile is a file or a symbolic link of an image.
+type imageFile struct {
+	mode   int64
+	link   string // the target of a symbolic link
+	size   int64
+	digest [sha256.Size]byte
+}
+
+// filesBelow returns the files that an image puts into a new volume. It reads them from a
 // container that never starts.
-func (in Installer) filesBelow(ctx context.Context, dir, imageID string) (map[string]string, error) {
+func (in Installer) filesBelow(ctx context.Context, dir, imageID string) (map[string]imageFile, error) {
 	// These two commands outlast ctx, or an aborted deploy would leave the container behind.
 	complete := func(args ...string) (string, error) {
 		limited, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Minute)
@@ -147,10 +163,10 @@ func (in Installer) filesBelow(ctx context.Context, dir, imageID string) (map[st
 	return digestFiles(archive)
 }
 
-// digestFiles reads a tar archive to its end. It ignores folders, owners and times, which builds of
-// the same files need not share.
-func digestFiles(archive io.Reader) (map[string]string, error) {
-	digests := map[string]string{}
+// digestFiles reads a tar archive to its end, and returns its files by their clean paths. It ignores
+// folders, owners and times, which builds of the same files need not share.
+func digestFiles(archive io.Reader) (map[string]imageFile, error) {
+	digests := map[string]imageFile{}
 	files := tar.NewReader(archive)
 	for {
 		header, err := files.Next()
@@ -165,10 +181,21 @@ func digestFiles(archive io.Reader) (map[string]string, error) {
 			continue
 		}
 
+		name := path.Clean(header.Name)
+		if header.Typeflag == tar.TypeLink { // a further name of an earlier file
+			digests[name] = digests[path.Clean(header.Linkname)]
+			continue
+		}
+
 		content := sha256.New()
 		if _, err := io.CopyN(content, files, header.Size); err != nil {
 			return nil, err
 		}
-		digests[header.Name] = fmt.Sprintf("%o %s %x", header.Mode, header.Linkname, content.Sum(nil))
+		digests[name] = imageFile{
+			mode:   header.Mode,
+			link:   header.Linkname,
+			size:   header.Size,
+			digest: [sha256.Size]byte(content.Sum(nil)),
+		}
 	}
 }

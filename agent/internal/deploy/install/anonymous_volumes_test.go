@@ -22,7 +22,7 @@ func (h *fakeHost) addVolume(files map[string]string) (left *int) {
 	left = new(int)
 	h.onCreate = func(c *compose.Container, s compose.Service) {
 		if s.Name == "app" {
-			c.Mounts = []compose.Attachment{{Type: "volume", Name: strings.Repeat("a", 64), Destination: "/code", RW: true}}
+			c.Mounts = []compose.Attachment{h.newVolume()}
 		}
 	}
 	for tag := range files {
@@ -43,11 +43,19 @@ func (h *fakeHost) addVolume(files map[string]string) (left *int) {
 			return "", nil
 		case "cp":
 			tag, _, _ := strings.Cut(c.Args[2], ":")
+			if tag == unexportable {
+				return "", errors.New("no such image")
+			}
 			return "", writeArchive(tar.NewWriter(c.Stdout), files[tag])
 		}
 		return "", errNotModelled
 	}
 	return left
+}
+
+// newVolume returns an empty anonymous volume at /code.
+func (h *fakeHost) newVolume() compose.Attachment {
+	return compose.Attachment{Type: "volume", Name: strings.Repeat("a", 64), Source: h.t.TempDir(), Destination: "/code", RW: true}
 }
 
 func writeArchive(w *tar.Writer, content string) error {

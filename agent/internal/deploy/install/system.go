@@ -19,9 +19,9 @@ import (
 	"github.com/gossip/gossip/agent/internal/cluster/advertise"
 )
 
-// path is the PATH of systemd's units. 'gossip service init' must find the same programs as an
+// unitPath is the PATH of systemd's units. 'gossip service init' must find the same programs as an
 // install.
-const path = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin:/snap/bin"
+const unitPath = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin:/snap/bin"
 
 // systemd is the System of a real host.
 type systemd struct{ unit string }
@@ -43,7 +43,7 @@ func (s systemd) Run(ctx context.Context, c Command) error {
 		"--service-type", "oneshot", "--remain-after-exit", "--uid", "root",
 		"--property", "WorkingDirectory=" + c.Dir, "--property", "SyslogIdentifier=" + s.unit,
 		"--property", "TimeoutStopSec=10", "--property", "Before=gossip-pre-stop.service",
-		"--setenv", "PATH=" + path, "--setenv", "RELEASE=" + c.Release,
+		"--setenv", "PATH=" + unitPath, "--setenv", "RELEASE=" + c.Release,
 		"--setenv", "SYSTEMD_LOG_TARGET=console", // or the errors of systemctl have another identifier in the journal
 		"--",
 	}, withPipe(c.Args)...)...)
@@ -93,7 +93,7 @@ func (systemd) Output(ctx context.Context, c Command) (string, error) {
 	var out, errs bytes.Buffer
 	cmd.Stdin = strings.NewReader(c.Stdin)
 	cmd.Dir = c.Dir
-	cmd.Env = []string{"PATH=" + path, "HOME=/root", "LANG=C.UTF-8", "RELEASE=" + c.Release}
+	cmd.Env = []string{"PATH=" + unitPath, "HOME=/root", "LANG=C.UTF-8", "RELEASE=" + c.Release}
 	cmd.Env = append(cmd.Env, "USER=root", "PWD="+c.Dir) // Run has them too, and Compose files use them
 	if c.Inherit {
 		cmd.Env = append(os.Environ(), cmd.Env...)
@@ -121,7 +121,7 @@ func (systemd) Output(ctx context.Context, c Command) (string, error) {
 // lookPath returns the full path of a program, or its name if it is not found. It does not use the
 // variable PATH, which sudo and shells set differently.
 func lookPath(program string) string {
-	for dir := range strings.SplitSeq(path, ":") {
+	for dir := range strings.SplitSeq(unitPath, ":") {
 		if found, err := exec.LookPath(filepath.Join(dir, program)); err == nil && !filepath.IsAbs(program) {
 			return found
 		}

@@ -179,8 +179,8 @@ var table = []row{
 	},
 	{
 		MovedVolume, data,
-		"a Compose service would get a different volume, without its data",
-		"keep the name or path of the volume",
+		"a Compose service would get a different volume or none, without its data",
+		"keep the name or path of the volume, or the VOLUME of the image",
 	},
 	{
 		ChangedResource, data,
