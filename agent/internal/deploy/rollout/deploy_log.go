@@ -55,7 +55,8 @@ func (m *Manager) answerLog(r decide.Rollout) logAnswer {
 	if !m.observed(plan) {
 		return logAnswer{}
 	}
-	failedHere := r.Report(m.cfg.Self).Error != "" || r.Current().Blamed == m.cfg.Self
+	own := r.Report(m.cfg.Self)
+	failedHere := own.Error != "" || own.LateSmoke.Failure != "" || r.Current().Blamed == m.cfg.Self
 	if !failedHere {
 		return logAnswer{}
 	}

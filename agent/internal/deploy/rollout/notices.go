@@ -34,6 +34,7 @@ type pendingNotices struct {
 	waits      wait
 	warnings   []string
 	overridden force.Set
+	lateSmoke  *decide.LateSmoke // nil keeps that of the report
 }
 
 // signal wakes the receiver of a buffered channel without blocking.
@@ -77,7 +78,15 @@ func (n *pendingNotices) override(guards force.Set) {
 	}
 }
 
-// withWarnings moves the warnings and the overridden guards into a report.
+// setLateSmoke sets the state of the smoke test of an undo.
+func (n *pendingNotices) setLateSmoke(state decide.LateSmoke) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.lateSmoke = &state
+	signal(n.changed)
+}
+
+// withWarnings moves the warnings, the overridden guards and the state of the smoke test into a report.
 func (n *pendingNotices) withWarnings(r decide.Report) decide.Report {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -86,6 +95,10 @@ func (n *pendingNotices) withWarnings(r decide.Report) decide.Report {
 	}
 	n.warnings = nil
 	r.Overridden = r.Overridden.Union(n.overridden)
+	if n.lateSmoke != nil {
+		r.LateSmoke = *n.lateSmoke
+	}
+	n.lateSmoke = nil
 	return r
 }
 

@@ -24,9 +24,12 @@ import (
 // This file sends the requests of the smoke test. Package decide judges them.
 
 const (
-	waitSmoke = "smoke-test"
 	// smokePause follows the first attempt, and doubles with each further one.
 	smokePause = time.Second
+	// smokeTime is the most that the test of a path may take.
+	smokeTime = 30 * time.Second
+	// lateSmokePause is the time between two requests of a host that has traffic again.
+	lateSmokePause = 2 * time.Second
 )
 
 // smokeEffort says how long a member tries one path.
@@ -49,7 +52,7 @@ func singleEffort(string) smokeEffort {
 
 // fullEffort outlasts a cold start, and a restart of the database: its pauses add up to 15 s.
 func fullEffort(fails func(decide.SmokeResult) bool) smokeEffort {
-	return smokeEffort{attempts: 5, limit: 30 * time.Second, again: fails}
+	return smokeEffort{attempts: 5, limit: smokeTime, again: fails}
 }
 
 // smokeRequest is one path of a smoke test, for one instance.
@@ -82,25 +85,32 @@ func smokeRequests(instances []registry.Service, address string) []smokeRequest 
 func (w *member) ownSmokeRequests(r decide.Report) (_ []smokeRequest, isDefault bool) {
 	requests := smokeRequests(w.cfg.Updater.Services(selection(w.plan.Options, r)), w.cfg.Address)
 	isDefault = len(requests) > 0 && requests[0].isDefault
-	if !w.plan.SmokeTests() || isDefault && !w.plan.SmokeTestsByDefault() {
+	if !w.plan.SmokeTests() {
 		return nil, false
 	}
 	return requests, isDefault
 }
 
-// noteSmoke returns the paths that pass before the change, or nil.
-func (w *member) noteSmoke(phase context.Context, r decide.Report) *decide.Smoke {
+// noteSmoke tests the paths before the change. The result returns those that pass, or nil. Call it
+// after the drain: the default test of an undo runs meanwhile, so that a page that hangs costs no time.
+func (w *member) noteSmoke(phase context.Context, r decide.Report) (result func() *decide.Smoke) {
 	requests, isDefault := w.ownSmokeRequests(r)
-	if !isDefault {
-		return decide.NoteSmoke(w.requestPaths(phase, requests, briefEffort))
+	if isDefault && w.plan.SmokeTestsLate() {
+		results := make(chan []decide.SmokeResult, 1)
+		go func() { results <- w.requestPaths(phase, requests, singleEffort) }()
+		return func() *decide.Smoke { return decide.NoteSmoke(<-results) }
 	}
 
-	passed := decide.NoteSmoke(w.requestPaths(phase, requests, singleEffort))
-	if passed == nil && w.plan.Uncounted && phase.Err() == nil {
+	effort := briefEffort
+	if isDefault {
+		effort = singleEffort
+	}
+	passed := decide.NoteSmoke(w.awaitPaths(phase, requests, effort))
+	if isDefault && passed == nil && w.plan.Uncounted && phase.Err() == nil {
 		w.notices.warn("no smoke test runs, because " + decide.DefaultSmokePath + " fails or is slow before the install; " +
 			"to test another page, add -smoke PATH to 'gossip service init'")
 	}
-	return passed
+	return func() *decide.Smoke { return passed }
 }
 
 // smokeTest tests the candidate on this member, whose checks have passed. It has its own time,
@@ -110,12 +120,16 @@ func (w *member) smokeTest(phase context.Context, r decide.Report) outcome {
 	if isDefault && !r.Smoke.Has(decide.DefaultSmokePath) {
 		return outcome{}
 	}
+	if isDefault && w.plan.SmokeTestsLate() {
+		w.notices.setLateSmoke(decide.LateSmoke{Pending: true})
+		return outcome{}
+	}
 
 	records, _ := w.loadOwn()
 	rollout := w.rollout(records)
 	fails := func(result decide.SmokeResult) bool { return rollout.JudgeSmoke(r, result).Failure != "" }
 
-	results := w.requestPaths(phase, requests, func(path string) smokeEffort {
+	results := w.awaitPaths(phase, requests, func(path string) smokeEffort {
 		serverError := decide.SmokeResult{Path: path, Status: http.StatusInternalServerError}
 		if fails(serverError) {
 			return fullEffort(fails)
@@ -129,10 +143,7 @@ func (w *member) smokeTest(phase context.Context, r decide.Report) outcome {
 	var failures []string
 	for _, result := range results {
 		verdict := rollout.JudgeSmoke(r, result)
-		w.notices.warn(verdict.Warning)
-		if verdict.Forced {
-			w.notices.override(force.Set(force.Smoke))
-		}
+		w.warnOfSmoke(verdict)
 		if verdict.Failure != "" {
 			failures = append(failures, verdict.Failure)
 		}
@@ -153,17 +164,61 @@ func (w *member) smokeTest(phase context.Context, r decide.Report) outcome {
 	return o
 }
 
-// requestPaths sends the requests of a smoke test at once, and returns their last results.
-func (w *member) requestPaths(
+func (w *member) warnOfSmoke(verdict decide.SmokeVerdict) {
+	w.notices.warn(verdict.Warning)
+	if verdict.Forced {
+		w.notices.override(force.Set(force.Smoke))
+	}
+}
+
+// testLate runs the default smoke test of an undo on a member that has traffic again. It reports each
+// result, until the page works or ctx ends.
+func (w *member) testLate(ctx context.Context, r decide.Report) {
+	once := func(string) smokeEffort {
+		return smokeEffort{attempts: 1, limit: smokeTime, again: decide.SmokeResult.ServerError}
+	}
+	for r.LateSmoke.Pending {
+		requests, _ := w.ownSmokeRequests(r)
+		results := w.requestPaths(ctx, requests, once)
+		if ctx.Err() != nil {
+			return
+		}
+
+		// Of several instances, the worst counts.
+		records, _ := w.loadOwn()
+		r.LateSmoke = decide.LateSmoke{}
+		for _, result := range results {
+			state, verdict := w.rollout(records).JudgeLateSmoke(r, result, w.installsFiles())
+			w.warnOfSmoke(verdict)
+			if state.Pending && r.LateSmoke.Failure == "" {
+				r.LateSmoke = state
+			}
+		}
+		w.notices.setLateSmoke(r.LateSmoke)
+
+		if r.LateSmoke.Pending && life.Sleep(ctx, lateSmokePause) != nil {
+			return
+		}
+	}
+}
+
+// awaitPaths is requestPaths, and shows operators what the member waits for.
+func (w *member) awaitPaths(
 	ctx context.Context, requests []smokeRequest, effortFor func(path string) smokeEffort,
 ) []decide.SmokeResult {
 	if len(requests) == 0 {
 		return nil
 	}
 
-	w.notices.wait(waitSmoke, "it runs its smoke test")
+	w.notices.wait(decide.CodeSmoke, "it runs its smoke test")
 	defer w.notices.wait("", "")
+	return w.requestPaths(ctx, requests, effortFor)
+}
 
+// requestPaths sends the requests of a smoke test at once, and returns their last results.
+func (w *member) requestPaths(
+	ctx context.Context, requests []smokeRequest, effortFor func(path string) smokeEffort,
+) []decide.SmokeResult {
 	results := make([]decide.SmokeResult, len(requests))
 	var requesting sync.WaitGroup
 	for i, request := range requests {

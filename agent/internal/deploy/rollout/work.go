@@ -3,6 +3,7 @@ package rollout
 import (
 	"context"
 	"errors"
+	"sync"
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
@@ -38,9 +39,7 @@ type outcome struct {
 func (w *member) work(phase context.Context, r decide.Report, restored bool) outcome {
 	switch r.Phase {
 	case api.PhaseUpdated:
-		return w.whileRunning(phase, r, restored, func(ctx context.Context) outcome {
-			return w.watch(ctx, r, restored)
-		})
+		return w.watchUpdated(phase, r, restored)
 	case api.PhaseFailed:
 		return w.watchFailed(phase, r)
 	case api.PhaseReturnFailed:
@@ -50,6 +49,20 @@ func (w *member) work(phase context.Context, r decide.Report, restored bool) out
 	default:
 		return w.change(phase, r, restored)
 	}
+}
+
+// watchUpdated follows the checks and the containers of an updated member. In an undo, its default
+// smoke test runs meanwhile.
+func (w *member) watchUpdated(phase context.Context, r decide.Report, restored bool) outcome {
+	ctx, cancel := context.WithCancel(phase)
+	var testing sync.WaitGroup
+	defer testing.Wait()
+	defer cancel()
+	testing.Go(func() { w.testLate(ctx, r) })
+
+	return w.whileRunning(ctx, r, restored, func(ctx context.Context) outcome {
+		return w.watch(ctx, r, restored)
+	})
 }
 
 // drain prepares the change of this member: it notes the state of its checks and containers, and
@@ -78,7 +91,8 @@ func (w *member) drain(phase context.Context, r decide.Report) (o outcome) {
 	o.Withheld = w.withheld(r)
 	o.Idle = !w.reads(w.plan.Key)
 	if !o.Down && !r.Touched { // otherwise it serves no pages, or already those of the candidate
-		o.Smoke = w.noteSmoke(phase, r)
+		passed := w.noteSmoke(phase, r)
+		defer func() { o.Smoke = passed() }()
 	}
 
 	// A lack of other instances, or of a confirmation by load balancers, only pauses the rollout.

@@ -3,6 +3,7 @@ package decide
 import (
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/system/phrase"
@@ -161,6 +162,7 @@ func (s *step) watchWave(c memberGroups, lastWave int) {
 	if timers.watching.IsZero() || timers.wave != p.Wave {
 		timers.watching = s.Now
 		timers.wave = p.Wave
+		timers.lateSmokeSince = time.Time{}
 	}
 
 	// Without an updated member, there is nothing to watch.
@@ -270,6 +272,8 @@ func (s *step) endWatch(c memberGroups) {
 	case p.Wave < s.Plan.lastWave(s.Members):
 		p.Wave++
 		s.admit(s.groupMembers())
+	case s.holdForLateSmoke(c.updated):
+		// All members of an undo serve, but the pages of some do not work yet.
 	default:
 		s.Promote = true
 	}

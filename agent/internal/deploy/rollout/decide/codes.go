@@ -24,6 +24,9 @@ const (
 	codeNoDriver     = "no-driver"
 
 	codeMigrationEnded = "migration-ended"
+
+	// CodeSmoke is also the code of a member that runs its smoke test.
+	CodeSmoke = "smoke-test"
 )
 
 // holdCode returns the code of a pause for a hold. A hold without a member or service is its own code.

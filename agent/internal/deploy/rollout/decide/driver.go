@@ -80,6 +80,8 @@ type Driver struct {
 	away          time.Time               // since when traffic is in another site
 	criticalSince map[Bystander]time.Time // since when each is critical
 	errors        errorCount
+
+	lateSmokeSince time.Time // since when the promotion waits for pages
 }
 
 // step has the inputs of one call of Decide, and the Decision that its rules build up.

@@ -237,6 +237,8 @@ type Report struct {
 	// Smoke is nil unless paths of the smoke test passed before the change. An agent that restarts
 	// after the install cannot find that out again (TestAgentRestartsDuringTheSmokeTest).
 	Smoke *Smoke `json:"smoke,omitempty"`
+	// LateSmoke is set only in an undo. It stays after the promotion, whose result it is part of.
+	LateSmoke LateSmoke `json:"late_smoke,omitzero"`
 	// Down means that the checks kept all instances out of traffic before, and Unhealthy that they still do.
 	Down      bool `json:"down,omitempty"`
 	Unhealthy bool `json:"unhealthy,omitempty"`

@@ -11,7 +11,7 @@ import (
 )
 
 // This file judges the smoke test: the pages that a host requests from itself after its install,
-// while it is still drained.
+// while it is still drained. late_smoke.go has the exception for an undo.
 //
 // It runs only during a deploy. A check runs all the time, so one that uses the database would take
 // all hosts out in its outage.
@@ -33,10 +33,6 @@ const (
 	// than the whole test after a cold start.
 	DefaultSmokeTime = time.Second
 )
-
-// SmokeTestsByDefault reports whether hosts without paths run the default smoke test. An undo is
-// for emergencies, so only paths that the user has chosen can stop it.
-func (p *Plan) SmokeTestsByDefault() bool { return p.SmokeTests() && p.Kind() != kind.Undo }
 
 // SmokeResult is the answer to one path of a smoke test.
 type SmokeResult struct {

@@ -31,6 +31,9 @@ func (r Rollout) result(report Report, m Member, state api.RolloutState) Result 
 	case hasGoodCandidate && stoppedAfterUpdate, promoted && report.Touched && m.Left:
 		// The member got the candidate, and has then left the cluster or was stopped.
 		result.Phase = api.PhaseLeft
+	case promoted && result.Phase == api.PhaseUpdated && report.LateSmoke.Failure != "":
+		// The member keeps the release of an undo, with which its page fails.
+		return Result{Phase: api.PhaseFailed, Error: report.LateSmoke.Failure}
 	case result.Phase == api.PhaseUpdated && report.Idle:
 		// The member has no handler or template for the key.
 		result.Phase = api.PhaseUnchanged

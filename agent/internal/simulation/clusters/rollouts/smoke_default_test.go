@@ -1,7 +1,6 @@
 package rollouts
 
 import (
-	"net/http"
 	"testing"
 	"time"
 )
@@ -75,27 +74,3 @@ func TestDefaultSmokeTestSparesASlowPage(t *testing.T) {
 	})
 }
 
-func TestDefaultSmokeTestStopsNoUndo(t *testing.T) {
-	withDefaultSmoke(t, func(t *testing.T, s *site) {
-		s.job(1, "v2").succeeds()
-		s.answers("v1", http.StatusInternalServerError)
-		s.takeRequests()
-		s.job(1, "", undoing).succeeds()
-		if n := s.takeRequests(); n > 0 {
-			t.Errorf("the undo has sent %d requests", n)
-		}
-		s.ran("v2,v1", "v2,v1")
-	})
-}
-
-// The earlier release answers with errors for as long as a smoke test would last.
-func TestDefaultSmokeTestStopsNoUndoWithOtherFiles(t *testing.T) {
-	withDefaultSmoke(t, func(_ *testing.T, s *site) {
-		key := s.newKey(0, 1)
-		s.job(1, "v2", s.files(key, "password=1")).succeeds()
-		s.job(1, "v3", s.files(key, "password=2")).succeeds()
-		s.answers("v2", http.StatusInternalServerError)
-		s.job(1, "", undoing).succeeds()
-		s.endsWith("v2")
-	})
-}
