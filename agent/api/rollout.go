@@ -113,7 +113,11 @@ type RolloutStatusRequest struct {
 }
 
 // RolloutListRequest lists the rollouts of a key, or with an empty key all.
-type RolloutListRequest struct{ Key string }
+type RolloutListRequest struct {
+	Key string
+	// Unhandled also asks the hosts, for Rollout.Unhandled.
+	Unhandled bool `codec:",omitempty"`
+}
 
 // RolloutListResponse has the rollouts without Members, newest first.
 type RolloutListResponse struct {
@@ -233,6 +237,11 @@ type Rollout struct {
 	Warnings []string `json:"warnings,omitempty"`
 	// Overridden has the guards that RolloutOptions.Force has overridden so far, sorted by name.
 	Overridden []OverriddenGuard `json:"overridden,omitempty"`
+
+	// Unhandled has the selected members that serve Options.Service now, but have no handler or template
+	// for the key. It is set only for RolloutListRequest.Unhandled, in the last promoted rollout of a
+	// key. For the key of a deploy, see DeployHost.State.
+	Unhandled []string `json:"unhandled,omitempty"`
 
 	Members []RolloutMember `json:"members,omitempty"` // skipped ones first, then in their order
 	Values  *RolloutValues  `json:"values,omitempty"`  // nil if they are no longer kept

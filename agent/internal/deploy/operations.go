@@ -7,6 +7,7 @@ package deploy
 import (
 	"cmp"
 	"context"
+	"sync"
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/backend"
@@ -62,9 +63,15 @@ func (o Operations) AddRollout(ctx context.Context, caller backend.Session, id s
 // Examine implements backend.Deploys.
 func (o Operations) Examine(ctx context.Context, caller backend.Session) func() (problems.Deploys, error) {
 	s := o.For(caller)
+	var unhandled map[string][]string
+	var asking sync.WaitGroup
+	asking.Go(func() { unhandled = s.askForUnhandled(ctx) })
 	deployed, errDeployed := s.DeployStatus(ctx, api.DeployStatusRequest{})
+	asking.Wait()
+
 	return func() (problems.Deploys, error) {
 		rollouts, err := s.visibleRollouts("")
+		addUnhandled(rollouts, unhandled)
 		return findings.Of(rollouts, deployed.Services), cmp.Or(err, errDeployed)
 	}
 }

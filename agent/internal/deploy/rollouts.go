@@ -111,13 +111,32 @@ func (s Session) RolloutStatus(ctx context.Context, req api.RolloutStatusRequest
 }
 
 // RolloutList returns running and past rollouts.
-func (s Session) RolloutList(_ context.Context, req api.RolloutListRequest) (api.RolloutListResponse, error) {
+func (s Session) RolloutList(ctx context.Context, req api.RolloutListRequest) (api.RolloutListResponse, error) {
 	anyKey := req.Key == ""
 	if err := s.permit.AllowRead(req.Key, anyKey); err != nil {
 		return api.RolloutListResponse{}, err
 	}
+
+	var unhandled map[string][]string
+	if req.Unhandled {
+		unhandled = s.askForUnhandled(ctx)
+	}
 	list, err := s.visibleRollouts(req.Key)
+	addUnhandled(list, unhandled)
 	return api.RolloutListResponse{Rollouts: list}, err
+}
+
+// askForUnhandled returns api.Rollout.Unhandled by ID, as far as the caller may see it.
+func (s Session) askForUnhandled(ctx context.Context) map[string][]string {
+	return s.rollouts.Unhandled(ctx, func(key, service string) bool {
+		return s.permit.Sees(access.Entries, key) && s.permit.SeesService(service)
+	})
+}
+
+func addUnhandled(list []api.Rollout, unhandled map[string][]string) {
+	for i, r := range list {
+		list[i].Unhandled = unhandled[r.ID]
+	}
 }
 
 func (s Session) visibleRollouts(key string) ([]api.Rollout, error) {

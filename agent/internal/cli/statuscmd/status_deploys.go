@@ -95,7 +95,7 @@ func askUncounted(ctx context.Context, cfg *statusConfig, names []string) (uncou
 // readRollouts lists all rollouts, newest first. Those that have not ended get their members and
 // values. If the latest rollout of a key was rolled back, it gets its members.
 func readRollouts(ctx context.Context, cl *client.Client) ([]api.Rollout, error) {
-	list, err := cl.RolloutList(ctx, "")
+	list, err := cl.RolloutOverview(ctx)
 	if err != nil {
 		return nil, err
 	}

@@ -25,10 +25,26 @@ type list struct{ problems.List }
 func Of(rollouts []api.Rollout, services []api.DeployStatus) problems.Deploys {
 	var l list
 	l.addRollouts(rollouts)
+	l.addUnhandled(rollouts)
 	l.addDeploys(services)
 	return problems.Deploys{
 		Problems: l.List,
 		Replaces: func(d service.Decision) bool { return replacesWorker(services, d) },
+	}
+}
+
+// addUnhandled warns about hosts that get traffic for the service of a rollout, but do not apply its key.
+func (l *list) addUnhandled(rollouts []api.Rollout) {
+	for _, r := range rollouts {
+		if len(r.Unhandled) == 0 {
+			continue
+		}
+
+		name := r.Options.Service
+		remedy := "add the handler there; if those hosts need none, leave them out of the next rollout with -tag or -node"
+		f := problems.NewFinding(api.LevelWarn, codes.HandlerMissing, checkRollouts, remedy,
+			"%s gets traffic on %s, but has no handler or template for %s there", name, phrase.Some(r.Unhandled), r.Key)
+		l.Add("service "+name+" has hosts without a handler for "+r.Key, name, f)
 	}
 }
 

@@ -66,6 +66,7 @@ type server struct {
 	broken  bool             // its handler fails with every release but v1
 	full    bool             // its handler fails before it changes anything
 	dead    bool             // it passes with no release
+	bare    bool             // it has no handler
 	probed  bool             // blips replace the checks that its agent runs
 	blips   []service.Status // their next results; then they pass
 }
@@ -142,6 +143,9 @@ func (f *fleet) boot(i int) {
 		for _, other := range s.root.services {
 			cfg.EventHandlers = append(cfg.EventHandlers, "entry:"+api.DeployKey(other)+"=gossip service install "+other)
 		}
+	}
+	if s.bare {
+		cfg.EventHandlers = nil
 	}
 	for other := range min(i, 2) {
 		cfg.RetryJoin, cfg.RetryInterval = append(cfg.RetryJoin, addr(other).String()), time.Second

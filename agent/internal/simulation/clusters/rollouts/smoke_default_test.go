@@ -73,4 +73,3 @@ func TestDefaultSmokeTestSparesASlowPage(t *testing.T) {
 		s.ran("v2", "v2")
 	})
 }
-
