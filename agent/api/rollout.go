@@ -238,6 +238,10 @@ type Rollout struct {
 	// Overridden has the guards that RolloutOptions.Force has overridden so far, sorted by name.
 	Overridden []OverriddenGuard `json:"overridden,omitempty"`
 
+	// Builds identifies the images with which the hosts have passed a deploy, for the installers of
+	// later hosts. Its format may change.
+	Builds string `json:"builds,omitempty"`
+
 	// Unhandled has the selected members that serve Options.Service now, but have no handler or template
 	// for the key. It is set only for RolloutListRequest.Unhandled, in the last promoted rollout of a
 	// key. For the key of a deploy, see DeployHost.State.

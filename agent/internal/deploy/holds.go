@@ -1,11 +1,13 @@
 package deploy
 
 import (
+	"context"
 	"path"
 	"slices"
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/config"
+	"github.com/gossip/gossip/agent/internal/deploy/rollout"
 	"github.com/gossip/gossip/agent/internal/entries"
 	"github.com/gossip/gossip/agent/internal/event/handler"
 	"github.com/gossip/gossip/agent/internal/registry"
@@ -80,11 +82,33 @@ func uninstalledServices(cfg config.Config, before []service.Instance) []string 
 // endHoldAfterInstall waits in the background until the handlers have installed the release of a
 // service, and then returns the service to traffic.
 func (h Holds) endHoldAfterInstall(name string) {
+	held, cancel := context.WithCancel(h.installs.life)
+	h.installs.life.Go(func() { h.retryWhenAlone(held, name) })
 	h.installs.life.Go(func() {
-		if h.installs.store.AwaitCaughtUp(h.installs.life, api.DeployKey(name)) {
+		defer cancel()
+		if h.installs.store.AwaitCaughtUp(held, api.DeployKey(name)) {
 			h.EndHoldService(name)
 		}
 	})
+}
+
+// retryWhenAlone repeats a failed install as soon as the last other host stops serving. The installer
+// then accepts a build that no deploy has tested, and the next regular try may be minutes away.
+func (h Holds) retryWhenAlone(ctx context.Context, name string) {
+	othersServed := false
+	for ctx.Err() == nil {
+		snap, changed := h.installs.view.Watch()
+		othersServe := rollout.OthersServe(snap, name)
+		if othersServed && !othersServe {
+			h.installs.store.RetryHandlers(api.DeployKey(name))
+		}
+		othersServed = othersServe
+
+		select {
+		case <-changed:
+		case <-ctx.Done():
+		}
+	}
 }
 
 // HoldAlone reports whether a single service waits for the handlers of key, so that the whole host

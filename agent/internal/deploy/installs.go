@@ -8,6 +8,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/entries"
 	"github.com/gossip/gossip/agent/internal/event/handler"
 	"github.com/gossip/gossip/agent/internal/system/life"
+	"github.com/gossip/gossip/agent/internal/view"
 	"github.com/gossip/gossip/agent/service"
 )
 
@@ -16,15 +17,16 @@ type Installs struct {
 	*follow.Installers
 	life  *life.Group
 	store *entries.Store
+	view  *view.Store
 }
 
 // NewInstalls returns Installs that follow no service yet. With a nil dial, they use the sockets of this host.
-func NewInstalls(group *life.Group, store *entries.Store, dial follow.Dial) Installs {
+func NewInstalls(group *life.Group, store *entries.Store, members *view.Store, dial follow.Dial) Installs {
 	installers := follow.New(group, dial)
 	// Retry when the installer gets keys. A handler that has failed for lack of a key would
 	// otherwise pause for up to 5 minutes.
 	installers.OnKeys = func(service string) { store.RetryHandlers(api.DeployKey(service)) }
-	return Installs{Installers: installers, life: group, store: store}
+	return Installs{Installers: installers, life: group, store: store, view: members}
 }
 
 // FollowHandlers observes the services whose handler is 'gossip service install NAME'.

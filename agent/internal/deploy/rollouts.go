@@ -168,6 +168,9 @@ func (s Session) visibleRollout(r api.Rollout) api.Rollout {
 	if r.Values != nil && !s.seesValues(r) {
 		r.Values = nil
 	}
+	if r.Builds != "" && !s.seesValues(r) {
+		r.Builds = ""
+	}
 	r.Services = slices.DeleteFunc(slices.Clone(r.Services), func(name string) bool { return !s.permit.SeesService(name) })
 	return r
 }

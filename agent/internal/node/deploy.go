@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"sync/atomic"
+	"time"
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/access"
@@ -14,6 +15,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/entries"
 	"github.com/gossip/gossip/agent/internal/event/handler"
 	"github.com/gossip/gossip/agent/internal/frontend"
+	"github.com/gossip/gossip/agent/internal/system/life"
 	"github.com/gossip/gossip/agent/service"
 )
 
@@ -38,7 +40,7 @@ var (
 
 // startInstalls connects to the installers of this host.
 func (a *Agent) startInstalls() {
-	a.deploys.installs = deploy.NewInstalls(a.life, a.kv, a.host.DialInstaller)
+	a.deploys.installs = deploy.NewInstalls(a.life, a.kv, a.View(), a.host.DialInstaller)
 	specs, _, _ := handler.SplitEntries(a.cfg.EventHandlers) // they are validated
 	a.followInstalls(specs)
 }
@@ -95,6 +97,20 @@ func (a *Agent) drainForRetry(ctx context.Context, env []string) (finish func())
 		return func() {}
 	}
 	return rollouts.DrainForRetry(ctx, env)
+}
+
+// buildsEnv returns further variables for an entry handler that installs a release. It waits for the
+// start of the rollouts, which follows that of the handlers at once.
+func (a *Agent) buildsEnv(ctx context.Context, env []string) ([]string, error) {
+	if !rollout.InstallsRelease(env) {
+		return nil, nil
+	}
+	for a.deploys.rollouts.Load() == nil {
+		if err := life.Sleep(a.life, 10*time.Millisecond); err != nil {
+			return nil, err
+		}
+	}
+	return a.deploys.rollouts.Load().BuildsEnv(ctx, env)
 }
 
 func (a *Agent) backendDeploys() backend.Deploys { return a.deploys.operations }

@@ -95,11 +95,16 @@ func (a *Agent) openKV() error {
 // runEntryHandler runs the command of an entry handler. If the handler repeats the failed install
 // of an undo or a repair, the host is drained meanwhile.
 func (a *Agent) runEntryHandler(ctx context.Context, command string, env []string, input []byte) (string, error) {
+	builds, err := a.buildsEnv(ctx, env)
+	if err != nil {
+		return "", err
+	}
+
 	script := handler.Script{
 		Command: command,
 		Event:   "entry",
 		Self:    a.handlerSelf(),
-		Env:     env,
+		Env:     append(env, builds...),
 		Input:   input,
 		Timeout: a.cfg.HandlerTimeout,
 		Shell:   a.host.Shell,

@@ -23,12 +23,12 @@ const (
   db: {image: "app:v1", command: work, restart: always, stop_signal: SIGKILL, env_file: .env}
 volumes: {uploads: {name: uploads}}`
 
-	// push TAG ANSWER [FILE] pushes an image with a VOLUME, in which FILE has ANSWER. As with buildx,
-	// the tag names an index. It moves only in the registry.
+	// push TAG ANSWER [FILE [VOLUME]] pushes an image with a VOLUME, by default /code. There, FILE has
+	// ANSWER and two links. As with buildx, the tag names an index. It moves only in the registry.
 	pushBuild = `push() {
 		name=` + buildsImage + `:$1
-		mkdir -p app/code; rm -f app/code/*; [ -z "$3" ] || echo $2 >app/code/$3
-		tar -C app -c . | docker import -c 'CMD ["serve"]' -c 'ENV PATH=/bin' -c "ENV VERSION=$2" -c 'VOLUME /code' - $name-$2
+		mkdir -p app/code; rm -f app/code/*; [ -z "$3" ] || (cd app/code; echo $2 >$3; ln $3 hard; ln -s $3 soft)
+		tar -C app -c . | docker import -c 'CMD ["serve"]' -c 'ENV PATH=/bin' -c "ENV VERSION=$2" -c "VOLUME ${4:-/code}" - $name-$2
 		sudo docker push -q $name-$2
 		sudo docker manifest create --insecure $name $name-$2; sudo docker manifest push --insecure --purge $name
 	}
@@ -60,6 +60,8 @@ func (c *cluster) buildsJourney() {
 
 	b.movedTag()
 	b.refusals()
+	b.lateHost()
+	b.droppedVolume()
 
 	c.machine("cut", web2)
 	c.await(web1, "gossip members -status failed", web2)
@@ -96,6 +98,29 @@ func (b builds) movedTag() {
 	b.run(web1, "docker rmi "+buildsImage+":v2")
 	b.fromWeb1(0, "-undo", "Deployed")
 	b.answers("v2", web1)
+}
+
+// lateHost sets web-1 up anew after the tag of the release has moved. First the agent installs the
+// release, and then 'service init'.
+func (b builds) lateHost() {
+	b.fromWeb1(0, "code -watch 1s -force", "Deployed")
+	b.push("code untested main")
+	for _, option := range []string{" -no-wait", ""} {
+		b.on(web1, `sudo gossip service init forum -remove
+			docker rm -fv forum-web-1; docker rmi `+buildsImage+`:code; sudo sh -c 'rm -f /var/lib/gossip-install/forum.*'
+			`+initApp+option)
+		b.lists(b.name, "ready", "code", web1)
+		b.answers("code", web1)
+	}
+}
+
+// droppedVolume begins with a volume that has the files of its image.
+func (b builds) droppedVolume() {
+	b.push("bare bare main /other")
+	b.run(web1, "docker exec forum-web-1 sh -c 'echo photo >/code/upload'")
+	b.fromWeb1(1, "bare", "would lack the anonymous volume at /code, which has data")
+	b.run(web1, "docker exec forum-web-1 busybox rm /code/upload")
+	b.fromWeb1(0, "bare -watch 1s", "Deployed")
 }
 
 func (b builds) refusals() {

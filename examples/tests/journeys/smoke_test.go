@@ -96,7 +96,7 @@ func (s *shop) undoToLockedUser() {
 	s.run(db, "sudo sed -i 's/^host shop shop/&,second/' /etc/postgresql/*/main/pg_hba.conf")
 	s.run(db, shopQuery("CREATE USER second PASSWORD 'second' IN ROLE shop; SELECT pg_reload_conf()"))
 	s.inFolder(`sed -i '/^DATABASE_PASSWORD=/s/=.*/=second\nDATABASE_USER=second/' deploy/shop/secrets.env`, outside)
-	s.deploys("v2", "-watch 1s") // with the -smoke of the step before, which an undo needs
+	s.deploys("v2", "-watch 1s") // with the -smoke of the step before, which stops an undo
 
 	s.run(db, shopQuery("ALTER USER shop PASSWORD NULL"))
 	s.stopsAtSmokeTest("gossip deploy shop -undo -key-file shop.deploy-key -show-log", "password authentication failed")

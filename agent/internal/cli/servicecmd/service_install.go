@@ -74,6 +74,8 @@ func handleRelease(ctx context.Context, c *cli.Env, name string) error {
 		Rollout:   c.Getenv(protocol.EnvRollout),
 		Force:     c.Getenv(protocol.EnvForce) == "true",
 		AfterUndo: c.Getenv(protocol.EnvAfterUndo) == "true",
+		Builds:    protocol.Builds(c.Getenv(protocol.EnvBuilds)),
+		Alone:     c.Getenv(protocol.EnvAlone) == "true",
 	}
 	order.Timeout, _ = time.ParseDuration(c.Getenv(protocol.EnvTimeout)) // it is not set outside a deploy
 	deleted := c.Getenv("GOSSIP_ENTRY_DELETED") == "true"

@@ -107,6 +107,17 @@ func (r *replacement) hasOwnBuild(i releaseImage) bool {
 	return len(users) > 0 && !rebuilt && !strings.Contains(i.name, "@")
 }
 
+// tag gives an image a name, and reports whether that has succeeded.
+func (in Installer) tag(ctx context.Context, source, name string) bool {
+	_, err := in.System.Output(ctx, docker("tag", "--", source, name))
+	return err == nil
+}
+
+// pullAs is tag for an image that it first pulls, as REPOSITORY@sha256:....
+func (in Installer) pullAs(ctx context.Context, source, name string) bool {
+	return in.System.Run(ctx, releaseImage{name: source}.pull()) == nil && in.tag(ctx, source, name)
+}
+
 // restoreBuild sets the tag of an image back to its recorded build, if the order returns to that. It
 // never fails the install: without the build, the tag applies as it is.
 func (r *replacement) restoreBuild(ctx context.Context, i releaseImage) releaseImage {
@@ -115,18 +126,16 @@ func (r *replacement) restoreBuild(ctx context.Context, i releaseImage) releaseI
 		return i
 	}
 
-	tag := func(source string) bool {
-		_, err := r.System.Output(ctx, docker("tag", "--", source, i.name))
-		return err == nil
-	}
-	restored := tag(wanted.ID)
+	restored := r.tag(ctx, wanted.ID, i.name)
 	// Ask the registry only if the install needs it anyway. One that hangs must not hold up an undo.
 	if !restored && i.missing && wanted.Digest != "" {
-		err := r.System.Run(ctx, releaseImage{name: wanted.Digest}.pull())
-		restored = err == nil && tag(wanted.Digest)
+		restored = r.pullAs(ctx, wanted.Digest, i.name)
 		i.fromRegistry = restored
 	}
 
+	if !restored && r.testedDigests(i) != nil {
+		return i // fetchTestedBuild decides
+	}
 	if !restored {
 		r.warn("the earlier image of %s is no longer on the host, so the host uses the tag, which may point to another build", i.service)
 		return i

@@ -30,10 +30,19 @@ type job struct {
 	findings *plan.Findings
 	files    []bundle.File
 	change   *folder.Change // nil if no files come or go
+
+	// These are Order.Builds and Order.Alone, which can differ between two tries of one order.
+	tested protocol.Builds
+	alone  bool
 }
 
 func newJob(order protocol.Order, files []bundle.File) job {
-	return job{Order: order, policy: policyOf(order), findings: &plan.Findings{}, files: files}
+	j := job{Order: order, policy: policyOf(order), findings: &plan.Findings{}, files: files}
+	j.tested = order.Builds
+	j.alone = order.Alone
+	j.Builds = ""
+	j.Alone = false
+	return j
 }
 
 // canBeRolledBack reports whether the job is part of a deploy that a rollback can follow.

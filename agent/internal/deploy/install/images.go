@@ -46,6 +46,7 @@ type releaseImage struct {
 	found         image  // zero if it is missing
 	missing       bool   // the host lacks it
 	pullable      bool   // a registry may have it
+	local         bool   // its pull_policy forbids a pull
 	fromRegistry  bool   // the host has it from a registry
 	needsPull     bool   // the order requires a pull
 	stock         bool   // its name lacks the release, so the installer never removes it
@@ -101,7 +102,7 @@ func (r *replacement) knownImages() (names []string) {
 func (r *replacement) releaseImages(ctx context.Context) (list []releaseImage) {
 	noted := slices.Concat(r.state.imagesOf(r.order.Release).Pulled, r.download.Added) // pulled earlier
 	for _, s := range slices.Concat(r.active, r.inFiles).Released() {
-		i := releaseImage{name: s.ImageOf(r.order.Release), service: s.Name}
+		i := releaseImage{name: s.ImageOf(r.order.Release), service: s.Name, local: s.Local}
 		if slices.ContainsFunc(list, func(seen releaseImage) bool { return seen.name == i.name }) {
 			continue
 		}
@@ -162,7 +163,10 @@ func (r *replacement) pull(ctx context.Context) error {
 
 	r.builds = map[string]build{}
 	for _, i := range r.releaseImages(ctx) {
-		i = r.restoreBuild(ctx, i)
+		i, err := r.fetchTestedBuild(ctx, r.restoreBuild(ctx, i))
+		if err != nil {
+			return err
+		}
 
 		// The download before the drain may have tried the pull. Repeat it only for a missing
 		// image.

@@ -24,6 +24,8 @@ type policy struct {
 	restores bool
 	// keepsBuilds means that the release gets the images that it had, even if their tag has moved.
 	keepsBuilds bool
+	// needsTestedBuilds means that the install fails without the builds that the other hosts have tested.
+	needsTestedBuilds bool
 	// unattended means that no deploy watches the containers afterwards, so the install does.
 	unattended bool
 }
@@ -34,14 +36,14 @@ func policyOf(o protocol.Order) policy {
 	var p policy
 	switch o.Purpose {
 	case "": // outside a deploy
-		p = policy{unattended: true}
+		p = policy{unattended: true, needsTestedBuilds: true}
 	case protocol.ForDeploy:
 		p = policy{Policy: plan.Policy{Refuses: !o.Force, Forced: o.Force}}
 	case protocol.ForRestart:
 		// It applies edits on the host that no deploy has checked.
 		p = policy{reinstalls: true, guardsData: true}
 	case protocol.ForRepair:
-		p = policy{reinstalls: true, restores: true, Policy: plan.Policy{Lenient: true}}
+		p = policy{reinstalls: true, restores: true, needsTestedBuilds: true, Policy: plan.Policy{Lenient: true}}
 	case protocol.ForUndo:
 		p = policy{Policy: plan.Policy{Lenient: true, Undoes: true}}
 	case protocol.ForRollback:

@@ -194,6 +194,7 @@ func (r *replacement) run(ctx context.Context, done *installed) error {
 	r.state.noteBuilds(r.order.Order, r.builds)
 	done.Services = r.active
 	done.Unset = r.unset
+	done.Digests = r.digests()
 	done.Actions = r.plan.Summary()
 	done.Expected.Project = r.Project
 	done.Expected.Services, done.Expected.Others = r.plan.Expected(plan.Outcome{

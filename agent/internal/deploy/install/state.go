@@ -90,6 +90,8 @@ type installed struct {
 
 	// Unset has the variables that its files use without a value. It is nil if they are not known.
 	Unset []string `json:"unset,omitzero"`
+	// Digests are missing in installs up to 0.11.0.
+	Digests protocol.Digests `json:"digests,omitempty"`
 }
 
 // attempt is the last deploy that has begun to change this host.

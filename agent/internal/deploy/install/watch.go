@@ -93,6 +93,7 @@ func (w *watcher) report(ctx context.Context) protocol.Report {
 		Overridden: w.last.Overridden,
 		Accepts:    w.in.accepts(),
 		Actions:    w.last.details.Actions,
+		Digests:    w.last.details.Digests,
 		Drift:      w.driftOfInstall(),
 		Wait:       w.underway.read(ctx),
 	}

@@ -123,5 +123,6 @@ func (m *Manager) confirmWatch(plan *decide.Plan, r decide.Report, watch int64, 
 	a.Failing = v.Err() != nil
 	if watch != 0 && m.observed(plan) {
 		polls.answer(a)
+		a.Digests = m.ownDigests(plan)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/deploy/install/protocol"
@@ -37,9 +38,27 @@ func (a localAgent) checkNoMigration(ctx context.Context, name string) error {
 	return nil
 }
 
+// lateOrder returns the order that the agent would give for an install outside a deploy.
+func (a localAgent) lateOrder(ctx context.Context, name string) protocol.Order {
+	// Without the list, a failed one-shot fails the install, and the tags of the images decide.
+	key := api.DeployKey(name)
+	list, _ := a.RolloutList(ctx, key)
+	order := protocol.Order{AfterUndo: afterUndo(list)}
+
+	entry, _, _ := a.KVGet(ctx, key)
+	if at := slices.IndexFunc(list, func(r api.Rollout) bool { return r.Version == entry.Version }); at >= 0 {
+		order.Builds = protocol.Builds(list[at].Builds)
+	}
+	if order.Builds != "" {
+		status, err := a.DeployStatus(ctx, name)
+		otherServes := func(h api.DeployHost) bool { return h.Name != a.Name && h.Serves && h.State != api.HostDown }
+		order.Alone = err == nil && !slices.ContainsFunc(status.Hosts, otherServes)
+	}
+	return order
+}
+
 // afterUndo reports whether the last deploy that has changed the release was an undo.
-func (a localAgent) afterUndo(ctx context.Context, name string) bool {
-	list, _ := a.RolloutList(ctx, api.DeployKey(name)) // without it, a failed one-shot fails the install
+func afterUndo(list []api.Rollout) bool {
 	for _, r := range list {
 		if r.State == api.RolloutPromoted && !r.Options.Restart && !r.Options.Repair {
 			return r.Undoes != ""

@@ -82,7 +82,7 @@ func (s *serviceRun) install(ctx context.Context) (err error) {
 		installed = release
 		s.result.setRelease(release)
 		s.Note("installing " + s.result.ID().String())
-		order := protocol.Order{AfterUndo: s.agent.afterUndo(ctx, s.Name)}
+		order := s.agent.lateOrder(ctx, s.Name)
 		if err := protocol.Request(ctx, protocol.SocketPath(s.Name), order, []byte(release)); err != nil {
 			return err
 		}

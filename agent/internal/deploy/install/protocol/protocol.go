@@ -37,6 +37,8 @@ const (
 	EnvForce     = "GOSSIP_DEPLOY_FORCE"      // "true" or "false"
 	EnvTimeout   = "GOSSIP_DEPLOY_TIMEOUT"    // such as "2m0s"
 	EnvAfterUndo = "GOSSIP_DEPLOY_AFTER_UNDO" // "true", or not set
+	EnvBuilds    = "GOSSIP_DEPLOY_BUILDS"
+	EnvAlone     = "GOSSIP_DEPLOY_ALONE" // "true" or "false"
 )
 
 // Order asks for an install.
@@ -50,6 +52,11 @@ type Order struct {
 	Timeout time.Duration `json:"timeout,omitempty"`
 	// AfterUndo means that an undo has made the release the stable one.
 	AfterUndo bool `json:"after_undo,omitempty"`
+
+	// Builds are those that the deploy of the release has tested. Alone means that no other host serves,
+	// so that another build is better than none. The installer neither stores nor reports these two.
+	Builds Builds `json:"builds,omitempty"`
+	Alone  bool   `json:"alone,omitempty"`
 }
 
 // Call is the first message of a client.
@@ -92,6 +99,8 @@ type Report struct {
 	// Actions and Drift are as in api.InstallStatus.
 	Actions []api.ServiceAction `json:"actions,omitempty"`
 	Drift   []api.Drift         `json:"drift,omitempty"`
+	// Digests are those of the last install. They are nil without Compose, and after an install by 0.11.0.
+	Digests Digests `json:"digests,omitempty"`
 	// Settling means that a worker has not yet run for 30 s since the install, or since its last crash.
 	Settling bool `json:"settling,omitempty"`
 	// FailedStarts has the containers that have crashed, but may only wait for the application. The
@@ -149,6 +158,9 @@ func (r Report) Line() []byte {
 		r.Actions = fitting(r.Actions, share)
 		r.Drift = fitting(r.Drift, share)
 		r.FailedStarts = nil // then each crash counts
+	}
+	if len(encode(r)) > MaxMessage {
+		r.Digests = nil
 	}
 	return encode(r)
 }

@@ -14,11 +14,13 @@
 package decide
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/deploy/install/protocol"
 	"github.com/gossip/gossip/agent/internal/deploy/rollout/force"
 	"github.com/gossip/gossip/agent/internal/deploy/rollout/kind"
 	"github.com/gossip/gossip/agent/service"
@@ -203,6 +205,9 @@ type Progress struct {
 	// and their driver, and a later failure must not bring the outage back (TestFixOutlastsAFailure).
 	Improved []string `json:"improved,omitempty"`
 
+	// Builds are those with which the members have passed. They are set just before the promotion.
+	Builds protocol.Builds `json:"builds,omitempty"`
+
 	// Ended and Results are set at the end, because the next rollout of the key replaces the reports.
 	Ended   time.Time         `json:"ended,omitzero"`
 	Results map[string]Result `json:"results,omitempty"`
@@ -372,6 +377,7 @@ func (r Rollout) Current() Progress {
 		p.Untested = p.Untested || other.Untested
 		p.Overridden = p.Overridden.Union(other.Overridden)
 		p.Proven = p.Proven || other.Proven
+		p.Builds = cmp.Or(p.Builds, other.Builds)
 
 		// The most advanced state wins.
 		if slices.Index(stages, other.State) > slices.Index(stages, p.State) {

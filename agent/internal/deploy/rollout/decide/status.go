@@ -147,6 +147,7 @@ func (r Rollout) Status(members []Member, lost string) api.Rollout {
 		Untested:       p.Untested || plan.Uncounted,
 		Uncounted:      plan.Uncounted,
 		FailedShare:    p.FailedShare,
+		Builds:         string(p.Builds),
 	}
 	s.Warnings = extend(s.Warnings, r.notices(members)...)
 	s.Overridden = plan.Overridden.Union(p.Overridden).Union(r.overriddenByMembers()).Describe()

@@ -21,6 +21,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/host"
 	"github.com/gossip/gossip/agent/internal/node"
 	"github.com/gossip/gossip/agent/internal/registry/check"
+	"github.com/gossip/gossip/agent/internal/registry/definition"
 	"github.com/gossip/gossip/agent/internal/simulation/harness"
 	"github.com/gossip/gossip/agent/internal/simulation/inmemory"
 	"github.com/gossip/gossip/agent/internal/simulation/simnet"
@@ -58,6 +59,8 @@ type server struct {
 	stop    context.CancelFunc
 	root    *installer // nil with a handler of the user
 	dial    check.Dial // connects to its web server; nil without a smoke test
+	// configured means that web is in its settings, so that it awaits its release.
+	configured bool
 
 	release string
 	started time.Time
@@ -143,6 +146,11 @@ func (f *fleet) boot(i int) {
 		for _, other := range s.root.services {
 			cfg.EventHandlers = append(cfg.EventHandlers, "entry:"+api.DeployKey(other)+"=gossip service install "+other)
 		}
+	}
+	if s.configured {
+		web, err := definition.ServiceFromObject(map[string]any{"name": "web", "port": 80, "check": map[string]any{"ttl": "1h"}}, true)
+		f.must(err)
+		cfg.Services = append(cfg.Services, web)
 	}
 	if s.bare {
 		cfg.EventHandlers = nil

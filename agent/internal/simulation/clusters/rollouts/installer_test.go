@@ -34,6 +34,9 @@ type installer struct {
 	hangs     time.Duration // each install is stopped after this time, before any change
 	services  []string      // besides web; deploy one at a time
 	tagMoved  bool          // until the next install
+	// tested has the digests that the last order has named. With lacksBuild, the host can pull none.
+	tested     []string
+	lacksBuild bool
 	// amend changes each report of an install, unless it is nil.
 	amend func(*protocol.Report)
 }
@@ -75,8 +78,20 @@ func (f *fleet) handle(s *server, env []string, release string) error {
 			o.Rollout = value
 		case protocol.EnvAfterUndo:
 			o.AfterUndo = value == "true"
+		case protocol.EnvBuilds:
+			o.Builds = protocol.Builds(value)
+		case protocol.EnvAlone:
+			o.Alone = value == "true"
 		}
 	}
+	var pullErr error
+	f.change(s.index, func(s *server) { pullErr = s.root.pull(o) })
+	if pullErr != nil {
+		return pullErr
+	}
+	o.Builds = ""
+	o.Alone = false
+
 	skip, hangs := false, time.Duration(0)
 	f.change(s.index, func(s *server) {
 		hangs = s.root.hangs
