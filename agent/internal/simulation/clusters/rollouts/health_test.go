@@ -12,8 +12,10 @@ import (
 
 // countRequests runs a load balancer on the first host. It sends ten requests a second to each host
 // in traffic. failing says how many of these fail, and is called with f.mu held.
-func (f *fleet) countRequests(failing func(*server) uint64) {
-	const rate = 10
+func (f *fleet) countRequests(failing func(*server) uint64) { f.countRequestsAt(10, failing) }
+
+// countRequestsAt is countRequests with another number of requests a second.
+func (f *fleet) countRequestsAt(rate uint64, failing func(*server) uint64) {
 	const recent = 15 // seconds
 	ctx := f.t.Context()
 	balancer := f.hosts[0].agent
@@ -84,6 +86,60 @@ func TestReleaseThatExhaustsTheDatabaseIsRolledBack(t *testing.T) {
 		}
 		f.ran("leak,v1,leak,v1", "", "")
 	})
+}
+
+// deployAfterErrors deploys a release that fails all requests, and after a pause one that fails three
+// of ten. Until then, the second host fails sickTenths of its requests with each release.
+func (f *fleet) deployAfterErrors(rate uint64, sickTenths int, pause time.Duration) api.Rollout {
+	sent := map[int]int{} // by host
+	f.countRequestsAt(rate, func(s *server) (failed uint64) {
+		tenths := map[string]int{"bad": 10, "flaky": 3}[s.release]
+		if s.index == 1 && !slices.Contains(s.runs, "flaky") {
+			tenths = max(tenths, sickTenths)
+		}
+		for range rate {
+			sent[s.index]++
+			if sent[s.index]*3%10 < tenths {
+				failed++
+			}
+		}
+		return failed
+	})
+	byDefault := func(r *client.DeployRequest) { r.Options = api.RolloutOptions{} }
+
+	f.job(1, "bad", byDefault).fails("web keeps v1")
+	time.Sleep(pause)
+	j := f.job(1, "flaky", byDefault)
+	<-j.done
+	return *j.result.Rollout
+}
+
+// The load balancer reports the errors of a deploy for 15 seconds. They must not excuse those of the next.
+func TestErrorsOfTheLastDeployExcuseNoRelease(t *testing.T) {
+	for name, tt := range map[string]struct {
+		rate       uint64
+		sickTenths int
+		pause      time.Duration
+		knownFault bool
+	}{
+		"little traffic": {rate: 1},
+		"much traffic":   {rate: 10},
+		"a sick host":    {rate: 5, sickTenths: 5},
+		"a sick host, little traffic and a pause": {rate: 3, sickTenths: 5, pause: 20 * time.Second},
+		"a sick host and little traffic":          {rate: 3, sickTenths: 5, knownFault: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			var r api.Rollout
+			withDeploys(t, 2, func(_ *testing.T, f *fleet) { r = f.deployAfterErrors(tt.rate, tt.sickTenths, tt.pause) })
+			if tt.knownFault && r.State == api.RolloutPromoted {
+				t.Attr("skip", "expected")
+				t.Skip("known fault: a fresh count of four seconds cannot tell one sick host from a failing service")
+			}
+			if r.State != api.RolloutRolledBack {
+				t.Errorf("got %+v", r)
+			}
+		})
+	}
 }
 
 // stuckAndFlaky fails all requests of one host until its first install, and three of ten with "flaky".
