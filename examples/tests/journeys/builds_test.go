@@ -44,7 +44,9 @@ func (c *cluster) buildsJourney() {
 	c.follow(deployRecipes, "docker login", b.hosts...)
 	b.push("v1 v1", "v2 v2")
 	b.onAll(`echo 'PASSWORD=a${OPTIONAL}' | sudo tee web.env; echo 'TAG=${RELEASE}' | sudo tee .env`)
-	b.setUp(buildsProject)
+	b.write("compose.yaml", buildsProject)
+	b.onAll(initApp)
+	b.deploy(0, "v1 -watch 1s -force") // later deploys accept the unset variable
 
 	// Each version coordinates a deploy. The last one has written the record of v1.
 	c.installVersion(packageVersions(c.T, threeHosts)[0], web1)
