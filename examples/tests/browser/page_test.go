@@ -225,6 +225,13 @@ func TestOrderOfVersions(t *testing.T) {
 	p.until(`window.sorted === 'v0.9.0,v0.9.1,v0.10.0'`)
 }
 
+func TestIPv6AddressWithPort(t *testing.T) {
+	a := start(t, []string{"a"})[0]
+	a.put(t, "agent/service/register", `{"Name": "web", "Address": "fd00::1", "Port": 80}`)
+	open(t, a.url()+"ui/#/services/web").sees("[fd00::1]:80")
+	open(t, a.url()+"ui/#/members/a").sees("[fd00::1]:80")
+}
+
 func TestServiceWithoutDeploys(t *testing.T) {
 	agents := start(t, []string{"a", "b"})
 	serve(t, "web", agents[0])

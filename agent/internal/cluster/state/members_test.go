@@ -260,4 +260,8 @@ func TestForeignNameConflict(t *testing.T) {
 	effects := r.step(state.NameConflict{Existing: node("x"), Other: other})
 	r.want("log", logs(effects), "Name conflict for 'x' both 10.0.0.120:7946 and 10.9.9.9:77 are claiming")
 	r.want("effects", summary(effects), "")
+
+	other.Addr = netip.MustParseAddr("fd00::9")
+	effects = r.step(state.NameConflict{Existing: node("x"), Other: other})
+	r.want("log", logs(effects), "Name conflict for 'x' both 10.0.0.120:7946 and [fd00::9]:77 are claiming")
 }

@@ -20,12 +20,12 @@ type vote struct {
 // and the loser shuts down.
 func (s *State) nameConflict(existing, other Node) {
 	if existing.Name != s.name {
-		s.logf(hclog.Warn, "Name conflict for '%s' both %s:%d and %s:%d are claiming",
-			existing.Name, existing.Addr.Unmap(), existing.Port, other.Addr.Unmap(), other.Port)
+		s.logf(hclog.Warn, "Name conflict for '%s' both %s and %s are claiming",
+			existing.Name, netip.AddrPortFrom(existing.Addr.Unmap(), existing.Port), netip.AddrPortFrom(other.Addr.Unmap(), other.Port))
 		return
 	}
-	s.logf(hclog.Error, "Node name conflicts with another node at %s:%d. Names must be unique! (Resolution enabled: %v)",
-		other.Addr.Unmap(), other.Port, s.cfg.ResolveConflicts)
+	s.logf(hclog.Error, "Node name conflicts with another node at %s. Names must be unique! (Resolution enabled: %v)",
+		netip.AddrPortFrom(other.Addr.Unmap(), other.Port), s.cfg.ResolveConflicts)
 
 	// memberlist reports a conflict repeatedly. One vote at a time is enough.
 	resolving := s.vote != nil || s.probing

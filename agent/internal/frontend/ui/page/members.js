@@ -2,8 +2,8 @@
 
 import {action, ago, clockTime, el, fill, link, List, statusLabel} from './dom.js';
 import {
-  byImportance, compare, countBy, distance, matches, milliseconds, plural, stateSince, statusOf, tone,
-  versionOf, words,
+  byImportance, compare, countBy, distance, endpoint, matches, milliseconds, plural, stateSince, statusOf,
+  tone, versionOf, words,
 } from './model.js';
 import {labelReader, notify, poller, refreshCoordinates, state} from './state.js';
 import {networkTest} from './networktest.js';
@@ -171,7 +171,7 @@ export const check = c => el('li.check', null, statusLabel(c.status), ' ', c.nam
 
 const instance = (s, checks) => el('li.instance', null, statusLabel(s.status), el('div', null,
   el('a', {href: link('services', s.name)}, s.name), s.id !== s.name && ` ${s.id}`,
-  el('span.mono', null, [' ', s.address, s.port > 0 && `:${s.port}`]), s.drain && ' draining',
+  el('span.mono', null, ` ${endpoint(s.address, s.port)}`), s.drain && ' draining',
   (s.tags ?? []).map(text => [' ', el('span.tag', null, text)]), ' ', ago(s.since),
   s.output && (checks.length === 0 || s.status === 'maintenance') && el('pre', null, s.output),
   checks.length > 0 && el('ul', null, checks.map(check))));

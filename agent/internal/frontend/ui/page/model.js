@@ -47,6 +47,16 @@ export const statusOf = m => m.status === 'alive' && m.flapping ? 'flapping' : m
  */
 export const versionOf = m => m.serf ? 'Serf' : m.version ?? '';
 
+/**
+ * Joins an address and a port, with brackets around an IPv6 address. Port 0 is left out.
+ * @type {(address: string | undefined, port: number | undefined) => string}
+ */
+export const endpoint = (address = '', port = 0) => {
+  if (!port) return address;
+  const bareIPv6 = address.includes(':') && !address.startsWith('[');
+  return bareIPv6 ? `[${address}]:${port}` : `${address}:${port}`;
+};
+
 export const plural = (n, one, many = one + 's') => `${number(n)} ${n === 1 ? one : many}`;
 
 /** @type {(n: number) => string} */

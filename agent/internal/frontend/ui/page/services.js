@@ -1,7 +1,7 @@
 // The list of services, and the page of a service.
 
 import {action, ago, countList, el, fill, link, List, statusLabel} from './dom.js';
-import {compare, countBy, plural, services, states, stateSince, words} from './model.js';
+import {compare, countBy, endpoint, plural, services, states, stateSince, words} from './model.js';
 import {labelReader, nodes, poller, state} from './state.js';
 import {aboutRequests, attentionReader, serviceProblems} from './attention.js';
 import {deployCard, deployedFor} from './deploys.js';
@@ -191,7 +191,7 @@ const reasonOf = ({reason, note, output, status}) =>
 const instance = i => el('li' + instanceClasses(i.deploying), null,
   statusLabel(i.status === 'serving' && troubled(i) ? 'warn' : i.status, i.status), el('div', null,
   i.external ? `${i.member} (external)` : el('a', {href: link('members', i.member)}, i.member),
-  el('span.mono', null, ` ${i.host}${i.port ? ':' + i.port : ''}`),
+  el('span.mono', null, ` ${endpoint(i.host, i.port)}`),
   i.share !== 100 && ` weight ${i.share}`, i.priority > 0 && ` backup ${i.priority}`,
   (i.tags ?? []).map(text => [' ', el('span.tag', null, text)]), ' ', ago(i.since),
   reasonOf(i) && el('pre', null, reasonOf(i)), i.runs?.differences?.map(d => el('span.detail', null, d.text)),
