@@ -1,6 +1,7 @@
 package update
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent/internal/registry"
+	"github.com/gossip/gossip/agent/internal/registry/definition"
 	"github.com/gossip/gossip/agent/internal/system/life"
 	"github.com/gossip/gossip/agent/internal/update/balancer"
 	"github.com/gossip/gossip/agent/service"
@@ -219,10 +221,11 @@ func confirmation(n int, name, state string) string {
 }
 
 // Drain takes instances out of traffic until an operator ends that, with the same waits as Begin.
-// req.Service is an ID, or "" for all services.
+// req.Service is an ID, the name of a service, or "" for all services.
 // After an error other than a failed save, the drain has not begun.
 func (up *Updater) Drain(ctx context.Context, req Request) error {
-	u, err := up.prepare(req, byID(req.Service))
+	ids := up.orderIDs(req.Service)
+	u, err := up.prepare(req, byID(ids...))
 	if err != nil {
 		return err
 	}
@@ -241,16 +244,17 @@ func (up *Updater) Drain(ctx context.Context, req Request) error {
 	if err := u.takeOut(ctx); err != nil {
 		return err
 	}
-	return up.cfg.Registry.Drain(req.Service, true)
+	return up.setDrain(ids, true)
 }
 
 // Resume ends the drain of an operator, and waits until the load balancers use the instances.
 func (up *Updater) Resume(ctx context.Context, req Request) error {
-	u, err := up.prepare(req, byID(req.Service))
+	ids := up.orderIDs(req.Service)
+	u, err := up.prepare(req, byID(ids...))
 	if err != nil {
 		return err
 	}
-	if err := up.cfg.Registry.Drain(req.Service, false); err != nil {
+	if err := up.setDrain(ids, false); err != nil {
 		return err
 	}
 	if err := u.confirm(ctx, inTraffic); err != nil {
@@ -259,6 +263,27 @@ func (up *Updater) Resume(ctx context.Context, req Request) error {
 	return u.Serving()
 }
 
-func byID(id string) Selection {
-	return func(s registry.Service) bool { return id == "" || s.ID == id }
+// orderIDs returns the IDs for which an operator's drain is saved. The ID "" stands for the node.
+func (up *Updater) orderIDs(nameOrID string) []string {
+	if nameOrID == "" {
+		return []string{""}
+	}
+	var instances []service.Instance
+	for _, s := range up.cfg.Registry.Services() {
+		instances = append(instances, s.Instance)
+	}
+	return definition.Named(nameOrID, instances)
+}
+
+// setDrain starts or ends the drain of each instance, even after an error. It returns the first one.
+func (up *Updater) setDrain(ids []string, on bool) (err error) {
+	for _, id := range ids {
+		err = cmp.Or(err, up.cfg.Registry.Drain(id, on))
+	}
+	return err
+}
+
+// byID selects the instances with some IDs; "" selects all.
+func byID(ids ...string) Selection {
+	return func(s registry.Service) bool { return slices.Contains(ids, "") || slices.Contains(ids, s.ID) }
 }

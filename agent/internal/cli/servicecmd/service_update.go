@@ -55,15 +55,10 @@ func checkWaitFlags(fs *flag.FlagSet, wait bool, req api.ServiceUpdateRequest) (
 	return err
 }
 
-// switchService starts or ends a drain or maintenance. With wait, it sends a drain as an update
-// with the options in req, which returns when the load balancers have followed.
-func switchService(
-	ctx context.Context, c *cli.Env, cl *client.Client, order api.ServiceMaintenanceRequest, wait bool, req api.ServiceUpdateRequest,
+// switchAndWait starts or ends a drain, and waits for the load balancers.
+func switchAndWait(
+	ctx context.Context, c *cli.Env, cl *client.Client, order api.ServiceMaintenanceRequest, req api.ServiceUpdateRequest,
 ) error {
-	if !wait {
-		return cl.ServiceMaintenance(ctx, order)
-	}
-
 	req.Service = order.ID
 	req.Action = api.UpdateResume
 	if order.On {
