@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io/fs"
 	"net/http"
 	"os"
@@ -22,6 +23,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/config"
 	"github.com/gossip/gossip/agent/internal/entries/kv"
 	"github.com/gossip/gossip/agent/internal/entries/kvfile"
+	"github.com/gossip/gossip/agent/internal/registry/definition"
 	"github.com/gossip/gossip/dnsserver/dnssec"
 )
 
@@ -116,6 +118,15 @@ func wantNoDebris(t *testing.T, im crash.Image) {
 	}
 }
 
+// manyServices makes an agent append its changes of services to the journal.
+func manyServices(cfg *agent.Config, _ string) {
+	for n := range 20 {
+		s := definition.Service{Name: fmt.Sprint("other", n)}
+		s.Complete()
+		cfg.Services = append(cfg.Services, s)
+	}
+}
+
 const crashKey1, crashKey2 = "MTExMTExMTExMTExMTExMQ==", "MjIyMjIyMjIyMjIyMjIyMg=="
 
 // After a crash at any step, the agent starts and has all confirmed changes.
@@ -145,6 +156,15 @@ func TestCrashOfAgent(t *testing.T) {
 			{"PUT /v1/agent/check/warn/service:web -", "service ls", "warning"},
 			{"service maintenance web on", "service ls", "maintenance"},
 			{"service rm web", "service ls", `^$|No `},
+		}},
+		"many services": {manyServices, []savedChange{
+			{`PUT /v1/agent/service/register {"Name":"web","Port":80,"Check":{"TTL":"1h"}}`, "service ls web", "critical"},
+			{"PUT /v1/agent/check/warn/service:web -", "service ls web", "warning"},
+			{"service register -name db -port 81", "service ls db", ":81"},
+			{"service register -name db -port 82", "service ls db", ":82"},
+			{"service rm web", "service ls web", "no service"},
+			{"service maintenance db on", "service ls db", "maintenance"},
+			{"service rm db", "service ls db", "no service"},
 		}},
 		"tag changes": {changes: tags},
 		"tags file":   {func(cfg *agent.Config, dir string) { cfg.TagsFile = filepath.Join(dir, "tags") }, tags},

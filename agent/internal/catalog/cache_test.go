@@ -8,28 +8,33 @@ import (
 	"github.com/gossip/gossip/agent/service"
 )
 
-// Publish writes only what has changed if the IDs stay, and otherwise reuses the values of unchanged instances.
-func TestCachedEntriesFollowTheInstances(t *testing.T) {
+// Publish writes only the change, and keeps count of the size that Admit limits.
+func TestEntriesFollowTheChanges(t *testing.T) {
 	t.Parallel()
-	renamed := web(2, 1)
-	renamed[1].ID = "web9"
-	for name, next := range map[string][]service.Instance{
-		"changed":             web(2, 1),
-		"changed and added":   web(3, 1),
-		"changed and renamed": renamed,
-		"removed":             web(1, 0),
+	for name, tt := range map[string]struct {
+		changed []service.Instance
+		removed []string
+		want    []service.Instance
+	}{
+		"changed":             {web(1, 1), nil, []service.Instance{web(1, 1)[0], web(2, 0)[1]}},
+		"changed and added":   {web(3, 1), nil, web(3, 1)},
+		"changed and removed": {web(1, 1), []string{"web1"}, web(1, 1)},
+		"removed":             {nil, []string{"web0", "web1"}, nil},
 	} {
 		a := newMember("a", "a")
-		for range 2 { // the first also reads the store
-			a.Publish(web(2, 0))
-		}
+		a.Publish(web(2, 0), nil)
+		a.Publish(nil, nil)
 		if !a.verified {
 			t.Fatal("the next Publish would compare all entries")
 		}
 
-		a.Publish(next)
-		if got := a.Own(); !slices.EqualFunc(got, next, service.Instance.Equal) {
-			t.Errorf("%s: got %+v, want %+v", name, got, next)
+		a.Publish(tt.changed, tt.removed)
+		if got := a.Own(); !slices.EqualFunc(got, tt.want, service.Instance.Equal) {
+			t.Errorf("%s: got %+v, want %+v", name, got, tt.want)
+		}
+		fresh := newMember("a", "a")
+		if fresh.Publish(tt.want, nil); a.ownSize != fresh.ownSize {
+			t.Errorf("%s: the size is %d, want %d", name, a.ownSize, fresh.ownSize)
 		}
 	}
 }
@@ -38,7 +43,7 @@ func TestCachedEntriesFollowTheInstances(t *testing.T) {
 func TestOrphanThatArrivesAfterASweepIsBuried(t *testing.T) {
 	t.Parallel()
 	owner := newMember("a", "ab")
-	owner.Publish(web(1, 0))
+	owner.Publish(web(1, 0), nil)
 	c := newMember("c", "cd")
 	start := time.Now()
 	c.Sweep(start)

@@ -15,7 +15,6 @@ package catalog
 import (
 	"cmp"
 	"slices"
-	"sort"
 	"strings"
 	"sync"
 	"time"
@@ -56,9 +55,8 @@ type Catalog struct {
 
 	mu     sync.Mutex
 	parser Parser
-	// members has the instances of each member by its name. The lists are sorted by ID, and shared
-	// with the view.
-	members map[string][]service.Instance
+	// members has the instances of each member by its name. The lists are shared with the view.
+	members map[string]*view.Instances
 	// disputed has, by key, the time until which a buried instance of a listed member is kept.
 	disputed map[string]time.Time
 	// buriedNodes has the members whose node entry is buried, each with the deadline for writing that
@@ -67,11 +65,11 @@ type Catalog struct {
 	// orphans has the owners that are not members, each with the time at which to bury its entries.
 	orphans map[string]time.Time
 
-	own       map[string][]byte  // the wanted entries of this agent, by key; nil until the first Publish
-	published []service.Instance // the instances from which own was encoded, sorted by ID
-	unsent    bool               // the store has refused some entries of own
-	verified  bool               // the store had all entries of own, and has reported each change since
-	sweptRev  uint64             // revision of the view in which orphans were last searched
+	own      map[string][]byte // the wanted entries of this agent, by key; nil until the first Publish
+	ownSize  int               // bytes of the keys and values of own
+	unsent   bool              // the store has refused some entries of own
+	verified bool              // the store had all entries of own, and has reported each change since
+	sweptRev uint64            // revision of the view in which orphans were last searched
 }
 
 // New adds the services of the store to the view, and follows the store until that stops. Call Sweep
@@ -79,7 +77,7 @@ type Catalog struct {
 func New(cfg Config) *Catalog {
 	c := &Catalog{
 		cfg:         cfg,
-		members:     map[string][]service.Instance{},
+		members:     map[string]*view.Instances{},
 		disputed:    map[string]time.Time{},
 		orphans:     map[string]time.Time{},
 		buriedNodes: map[string]time.Time{},
@@ -152,17 +150,17 @@ func (c *Catalog) applyEntry(pending *edits, node, id string, e *kv.Entry) {
 	}
 }
 
-// edits collects changes of instances. The view shares the lists, so a change needs a copy. If the
-// changes of one member follow each other, its list is copied only once.
+// edits collects changes of instances. If the changes of one member follow each other, they make only
+// one new list.
 type edits struct {
-	members map[string][]service.Instance // the same map as Catalog.members
-	lists   map[string][]service.Instance // the lists that have changed, by member
-	node    string                        // the member to which pending belongs
-	pending []service.Instance            // changes before flush; an instance without a name is a removal
+	members map[string]*view.Instances // the same map as Catalog.members
+	lists   map[string]*view.Instances // the lists that have changed, by member
+	node    string                     // the member to which pending belongs
+	pending []service.Instance         // changes before flush; an instance without a name is a removal
 }
 
 func (c *Catalog) edit() *edits {
-	return &edits{members: c.members, lists: map[string][]service.Instance{}}
+	return &edits{members: c.members, lists: map[string]*view.Instances{}}
 }
 
 func (e *edits) set(node string, i service.Instance) {
@@ -181,33 +179,23 @@ func (e *edits) flush() {
 		return
 	}
 
-	list := edited(e.members[e.node], e.pending)
+	list := e.members[e.node].With(e.pending...)
 	e.lists[e.node] = list
 	e.members[e.node] = list
 	e.pending = e.pending[:0]
-	if len(list) == 0 {
+	if list == nil {
 		delete(e.members, e.node)
 	}
 }
 
 // find returns an instance, or nil.
-func (c *Catalog) find(node, id string) *service.Instance {
-	list := c.members[node]
-	if at, found := search(list, id); found {
-		return &list[at]
-	}
-	return nil
-}
-
-func search(list []service.Instance, id string) (at int, found bool) {
-	at = sort.Search(len(list), func(i int) bool { return list[i].ID >= id })
-	return at, at < len(list) && list[at].ID == id
-}
+func (c *Catalog) find(node, id string) *service.Instance { return c.members[node].Find(id) }
 
 // dropExpired removes the instances that have no entry, because their tombstones expired before the
 // catalog saw them. Disputed instances stay.
 func (c *Catalog) dropExpired(changed *edits) {
-	for node, instances := range c.members {
+	for node, list := range c.members {
+		instances := list.All()
 		for i := range instances {
 			key := serviceKey(node, instances[i].ID)
 			if c.cfg.Store.Get(key) == nil && c.disputed[key].IsZero() {
@@ -244,42 +232,10 @@ func (c *Catalog) register(changed *edits) {
 	changed.flush()
 	for node, list := range changed.lists {
 		if _, unknown := c.buriedNodes[node]; unknown && c.find(node, "") == nil {
-			changed.lists[node] = slices.Concat([]service.Instance{unknownNode}, list)
+			changed.lists[node] = view.NewInstances(slices.Concat([]service.Instance{unknownNode}, list.All()))
 		}
 	}
-	c.cfg.View.Register(changed.lists)
-}
-
-// edited merges changes into a list that is sorted by ID, and returns the result as a new list. It
-// sorts changes in place. A change without a name removes its instance. Of two changes of an
-// instance, the later one counts.
-func edited(list, changes []service.Instance) []service.Instance {
-	slices.SortStableFunc(changes, func(a, b service.Instance) int { return strings.Compare(a.ID, b.ID) })
-
-	size := len(list)
-	for i := range changes {
-		if _, found := search(list, changes[i].ID); !found {
-			size++
-		}
-	}
-
-	next := make([]service.Instance, 0, size)
-	for i, change := range changes {
-		// Copy the instances before the changed one, and skip its old version.
-		at, found := search(list, change.ID)
-		next = append(next, list[:at]...)
-		list = list[at:]
-		if found {
-			list = list[1:]
-		}
-
-		superseded := i+1 < len(changes) && changes[i+1].ID == change.ID
-		removed := change.Name == ""
-		if !superseded && !removed {
-			next = append(next, change)
-		}
-	}
-	return append(next, list...)
+	c.cfg.View.RegisterLists(changed.lists)
 }
 
 // Entry returns the entry of an instance, or nil. When it returns, the view has at least that version.

@@ -72,7 +72,7 @@ func TestBurial(t *testing.T) {
 	t.Parallel()
 	for owner, want := range map[string][2]int{"objects": {1, 1}, "confirms": {0, 0}, "is silent": {1, 0}} {
 		a, b, c := newMember("a", "ab"), newMember("b", "ab"), newMember("c", "cd")
-		a.Publish(web(1, 0))
+		a.Publish(web(1, 0), nil)
 		b.pull(a)
 		c.pull(a)
 		for _, after := range []time.Duration{0, time.Hour - 1, time.Hour + time.Second} {
@@ -86,7 +86,7 @@ func TestBurial(t *testing.T) {
 		}
 		if owner == "confirms" {
 			a = newMember("a", "ab")
-			a.Publish(nil)
+			a.Publish(nil, nil)
 		}
 		if owner != "is silent" {
 			a.pull(b)
@@ -107,11 +107,20 @@ func TestAdmit(t *testing.T) {
 		n, size int
 		ok      bool
 	}{{100, 25_000, true}, {400, 25_000, false}, {1, kv.MaxValue - 1000, false}} {
-		if err := a.Admit(web(tt.n, tt.size)); (err == nil) != tt.ok {
+		if err := a.Admit(web(tt.n, tt.size), nil); (err == nil) != tt.ok {
 			t.Errorf("%d instances of %d bytes: %v", tt.n, tt.size, err)
 		}
 	}
-	if a.Publish(append(web(1, kv.MaxValue), web(2, 0)[1])); a.count("a") != 1 {
+	full := newMember("a", "a")
+	full.Publish(web(330, 25_000), nil)
+	more := web(340, 25_000)[330:]
+	if full.Admit(more, nil) == nil {
+		t.Error("the published instances do not count")
+	}
+	if err := full.Admit(more, strings.Fields("web0 web1 web2 web3 web4 web5 web6 web7 web8 web9")); err != nil {
+		t.Errorf("the removed instances still count: %v", err)
+	}
+	if a.Publish(append(web(1, kv.MaxValue), web(2, 0)[1]), nil); a.count("a") != 1 {
 		t.Error("an instance that is too large holds back another one")
 	}
 }
@@ -122,7 +131,7 @@ func TestBuriedNodeGetsNoTrafficUntilItAnswers(t *testing.T) {
 	maintenance := []service.Instance{{Name: "node", Status: service.Maintenance}}
 	for owner, want := range map[string][2]bool{"objects": {false, false}, "confirms": {true, true}, "is silent": {false, true}} {
 		a, b := newMember("a", "ab"), newMember("b", "bc")
-		a.Publish(maintenance)
+		a.Publish(maintenance, nil)
 		b.pull(a)
 		b.Forget("a")
 		b.Sweep(time.Now())
@@ -141,7 +150,7 @@ func TestBuriedNodeGetsNoTrafficUntilItAnswers(t *testing.T) {
 		}
 		if owner == "confirms" {
 			a = newMember("a", "ab")
-			a.Publish(nil)
+			a.Publish(nil, nil)
 		}
 		if owner != "is silent" {
 			a.pull(b)

@@ -23,40 +23,41 @@ const (
 func (c *Catalog) Own() []service.Instance {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return slices.Clone(c.members[c.cfg.Self])
+	return slices.Clone(c.members[c.cfg.Self].All())
 }
 
-// Admit returns an error unless all members have space for these instances of this agent. It checks
-// the limits for one entry, for one agent, and for the cluster.
-func (c *Catalog) Admit(instances []service.Instance) error {
+// Admit returns an error unless all members have space for a change of this agent's instances, which has
+// the arguments of Publish. It checks the limits for one entry, for one agent, and for the cluster.
+func (c *Catalog) Admit(changed []service.Instance, removed []string) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
-	values, err := c.encode(instances)
-	if err != nil {
-		return err
-	}
-
-	for _, i := range instances {
-		key := serviceKey(c.cfg.Self, i.ID)
-		value := values[key]
-		if err := kv.CheckKey(key); err != nil {
+	growth := 0
+	for _, i := range changed {
+		w, err := Write(c.cfg.Self, i)
+		if err != nil {
+			return fmt.Errorf("service %q: %w", i.ID, err)
+		}
+		if err := kv.CheckKey(w.Key); err != nil {
 			return fmt.Errorf("shorten the ID of the service or the name of the node: %w", err)
 		}
 
 		// An entry that is already published may keep its size, even above the limit.
 		limit := kv.MaxValue - roomFor(i)
-		if len(value) > max(limit, len(c.own[key])) {
+		if len(w.Value) > max(limit, len(c.own[w.Key])) {
 			return fmt.Errorf("the service has %d bytes, and the limit is %d; shorten its tags and meta",
-				len(value), limit)
+				len(w.Value), limit)
 		}
+		growth += c.growth(w)
+	}
+	for _, id := range removed {
+		growth += c.growth(c.removal(id))
 	}
 
-	growth := size(values) - size(c.own)
 	switch {
 	case growth <= 0:
 		// The change needs no more space.
-	case size(values) > memberLimit:
+	case c.ownSize+growth > memberLimit:
 		return fmt.Errorf("the services of one agent are limited to %d MiB; shorten their tags and meta", memberLimit>>20)
 	case !c.hasRoom(growth):
 		return kv.ErrReservedFull
@@ -89,92 +90,73 @@ func roomFor(i service.Instance) int {
 	return statusRoom*(1+min(len(i.Detail.Checks), outputs)) + perCheck*len(i.Detail.Checks)
 }
 
-func size(values map[string][]byte) (n int) {
-	for key, value := range values {
-		n += len(key) + len(value)
+// growth returns by how many bytes a write changes ownSize.
+func (c *Catalog) growth(w kv.Write) (n int) {
+	if !w.Delete {
+		n += len(w.Key) + len(w.Value)
+	}
+	if old, exists := c.own[w.Key]; exists {
+		n -= len(w.Key) + len(old)
 	}
 	return n
 }
 
-// encode returns the entries of this agent's instances, by key. It reuses the values of unchanged
-// instances. It skips instances that cannot be encoded, and returns the last such error.
-func (c *Catalog) encode(instances []service.Instance) (values map[string][]byte, lastErr error) {
-	values = make(map[string][]byte, len(instances))
-	for _, i := range instances {
-		key := serviceKey(c.cfg.Self, i.ID)
-		at, found := search(c.published, i.ID)
-		unchanged := found && c.own[key] != nil && c.published[at].Equal(i)
-		if unchanged {
-			values[key] = c.own[key]
-			continue
-		}
-
-		value, err := Encode(i)
-		if err != nil {
-			lastErr = fmt.Errorf("service %q: %w", i.ID, err)
-			continue
-		}
-		values[key] = value
-	}
-	return values, lastErr
+func (c *Catalog) removal(id string) kv.Write {
+	return kv.Write{Key: serviceKey(c.cfg.Self, id), Delete: true}
 }
 
-// Publish replaces the instances of this agent on all members. When it returns, they are in the
-// view of this agent. They should be sorted by ID, and must not be modified later.
-func (c *Catalog) Publish(instances []service.Instance) {
+// Publish adds or replaces instances of this agent on all members, and removes those with the IDs in
+// removed. The first call also removes all other instances of earlier runs. When it returns, the change
+// is in the view of this agent.
+func (c *Catalog) Publish(changed []service.Instance, removed []string) {
 	defer c.catchUp()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
-	done := c.writeChanged(instances)
-	if done {
-		return
-	}
-
-	values, err := c.encode(instances)
-	if err != nil {
-		c.cfg.Log.Error("cannot publish a service", "err", err)
-	}
-	c.own = values
-	c.published = instances
-	c.verified = err == nil
-	c.writeOwn()
-}
-
-// writeChanged is the fast path of Publish, for instances with the same IDs as before, while the
-// store is known to have all of them. It writes only the instances that differ. If it returns
-// false, it has changed nothing, and the caller must compare all entries.
-func (c *Catalog) writeChanged(instances []service.Instance) bool {
-	if !c.verified || c.unsent || len(instances) != len(c.published) {
-		return false
-	}
-
-	var writes []kv.Write
-	for at := range instances {
-		instance := &instances[at]
-		if instance.Equal(c.published[at]) {
-			continue
-		}
-		w, err := Write(c.cfg.Self, *instance)
-		if err != nil || instance.ID != c.published[at].ID {
-			return false
+	writes := make([]kv.Write, 0, len(changed)+len(removed))
+	for _, i := range changed {
+		w, err := Write(c.cfg.Self, i)
+		if err != nil {
+			c.cfg.Log.Error("cannot publish a service", "id", i.ID, "err", err)
+			w = c.removal(i.ID)
 		}
 		writes = append(writes, w)
 	}
+	for _, id := range removed {
+		writes = append(writes, c.removal(id))
+	}
 
-	if err := c.cfg.Store.WriteReserved(writes...); err != nil {
-		return false
+	if c.own == nil {
+		c.own = map[string][]byte{}
 	}
 	for _, w := range writes {
-		c.own[w.Key] = w.Value
+		c.ownSize += c.growth(w)
+		if w.Delete {
+			delete(c.own, w.Key)
+		} else {
+			c.own[w.Key] = w.Value
+		}
 	}
-	c.published = instances
-	return true
+
+	// Usually the store has all other entries, so they need no comparison.
+	if c.verified && !c.unsent {
+		if err := c.cfg.Store.WriteReserved(writes...); err == nil {
+			return
+		}
+	}
+	c.verified = true
+	c.writeOwn()
 }
 
 // matchesOwn reports whether an entry of this agent is what it wants to publish.
 func (c *Catalog) matchesOwn(e *kv.Entry) bool {
-	return e.Writer == c.cfg.Self && len(e.Value) > 0 && bytes.Equal(e.Value, c.own[e.Key])
+	wanted := c.own[e.Key]
+	if wanted == nil {
+		// A buried entry is a tombstone from another agent. The other agents keep its instance until
+		// the owner confirms the deletion.
+		return e.Deleted && !e.Buried()
+	}
+	return e.Writer == c.cfg.Self && bytes.Equal(e.Value, wanted)
 }
 
 // Announce pushes the entries of this agent whenever it stops being alone, until ctx ends. Entries
@@ -235,9 +217,7 @@ func (c *Catalog) writeOwn() {
 	c.cfg.Store.Each(serviceKey(c.cfg.Self, ""), "", func(e *kv.Entry) bool {
 		if c.own[e.Key] != nil {
 			upToDate[e.Key] = c.matchesOwn(e)
-		} else if !e.Deleted || e.Buried() {
-			// A buried entry is a tombstone from another agent. The other agents keep its instance
-			// until the owner confirms the deletion.
+		} else if !c.matchesOwn(e) {
 			deletes = append(deletes, kv.Write{Key: e.Key, Delete: true})
 		}
 		return true

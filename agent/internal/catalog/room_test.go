@@ -23,7 +23,7 @@ func TestUndosDisplaceNoInstances(t *testing.T) {
 				}
 			}
 		}
-		if err := m.Admit(web(1, 0)); !errors.Is(err, tt.want) {
+		if err := m.Admit(web(1, 0), nil); !errors.Is(err, tt.want) {
 			t.Errorf("%+v: got %v", tt, err)
 		}
 	}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"path/filepath"
 
-	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/go-metrics"
 
 	"github.com/gossip/gossip/agent/internal/cluster/peer"
@@ -113,37 +112,27 @@ func (a *Agent) newCatchUp(before []service.Instance) *entries.CatchUp {
 // publisher returns the function by which the registry publishes the instances of this agent. That
 // function also logs one warning for each instance with a loopback address. The log is the only
 // way to warn a user who registers by a configuration file or by Consul's API.
-func (a *Agent) publisher() func([]service.Instance) {
+func (a *Agent) publisher() func([]service.Instance, []string) {
 	log := a.logs.Logger("services")
-	var warned map[string]bool
-	return func(instances []service.Instance) {
-		a.catalog.Publish(instances)
-		warned = a.warnOfLoopback(log, instances, warned)
-	}
-}
+	warned := map[string]bool{} // by ID, until the instance is gone or corrected
+	return func(changed []service.Instance, removed []string) {
+		a.catalog.Publish(changed, removed)
 
-// warnOfLoopback logs a warning for each instance with a loopback address, unless its ID is in warned.
-// It returns the IDs of all instances with such an address, for the next call. So it forgets the
-// instances that are gone or corrected.
-func (a *Agent) warnOfLoopback(log hclog.Logger, instances []service.Instance, warned map[string]bool) map[string]bool {
-	self, listed := a.View().Roster().Member(a.cfg.NodeName)
-	if !listed {
-		return nil
-	}
-
-	loopback := map[string]bool{}
-	for n := range instances {
-		instance := &instances[n]
-		if !view.HostOnly(self.Addr, instance) {
-			continue
+		for _, id := range removed {
+			delete(warned, id)
 		}
-		loopback[instance.ID] = true
-		if !warned[instance.ID] {
-			log.Warn("a service has a loopback address, so clients on other hosts cannot use it",
-				"id", instance.ID, "address", instance.Address)
+		for n := range changed {
+			instance := &changed[n]
+			switch {
+			case !view.HostOnly(a.cluster.Address(), instance):
+				delete(warned, instance.ID)
+			case !warned[instance.ID]:
+				warned[instance.ID] = true
+				log.Warn("a service has a loopback address, so clients on other hosts cannot use it",
+					"id", instance.ID, "address", instance.Address)
+			}
 		}
 	}
-	return loopback
 }
 
 // earlyEntries returns messages with the newest entries of this agent's instances, which members should

@@ -141,7 +141,7 @@ func elapsed(last, now time.Time) time.Duration {
 func (r *Registry) hasChecks() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return len(r.allChecks()) > 0
+	return len(r.running) > 0
 }
 
 // remeasure runs the selected checks at once, and publishes their results without thresholds. It

@@ -4,8 +4,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"sort"
-	"strings"
 
 	"github.com/gossip/gossip/agent/internal/registry/check"
 	"github.com/gossip/gossip/agent/internal/registry/definition"
@@ -20,24 +18,42 @@ func (r *Registry) Checks() []Check {
 }
 
 // results is Checks for callers that hold mu.
-func (r *Registry) results() []Check {
+func (r *Registry) results() []Check { return r.withResults(r.allChecks()) }
+
+// withResults returns many checks with their results.
+func (r *Registry) withResults(checks []definition.Check) []Check {
 	results := r.checks.Results()
-	all := r.allChecks()
-	list := slices.Grow([]Check(nil), len(all))
-	for _, c := range all {
+	list := slices.Grow([]Check(nil), len(checks))
+	for _, c := range checks {
 		list = append(list, withResult(c, results[c.ID]))
 	}
 	return list
 }
 
+// allChecks returns the checks of the node and of all services, sorted by ID. Do not modify them. The
+// caller holds mu.
+func (r *Registry) allChecks() []definition.Check {
+	if r.sortedChecks == nil {
+		r.sortedChecks = sortedByID(r.running)
+	}
+	return r.sortedChecks
+}
+
+func sortedByID(checks map[string]definition.Check) []definition.Check {
+	list := make([]definition.Check, 0, len(checks))
+	for _, id := range slices.Sorted(maps.Keys(checks)) {
+		list = append(list, checks[id])
+	}
+	return list
+}
+
 // check finds one of Checks. The caller holds mu.
-func (r *Registry) check(id string) (c Check, found bool) {
-	checks := r.allChecks()
-	at, found := sort.Find(len(checks), func(i int) int { return strings.Compare(id, checks[i].ID) })
+func (r *Registry) check(id string) (Check, bool) {
+	c, found := r.running[id]
 	if !found {
 		return Check{}, false
 	}
-	return withResult(checks[at], r.checks.Result(id)), true
+	return withResult(c, r.checks.Result(id)), true
 }
 
 // withResult returns a check with its result. An unknown status is critical.
@@ -67,7 +83,7 @@ func (r *Registry) allNodeChecks() []definition.Check {
 // to the node. Otherwise its service must have been registered at run time. The error wraps
 // ErrUnknown if there is no such service.
 func (r *Registry) RegisterCheck(c definition.Check, applied ...Applied) error {
-	return r.apply(applied, func() error {
+	return r.apply(c.ServiceID, applied, func() error {
 		if err := r.checkIDFree(c); err != nil {
 			return err
 		}
@@ -91,7 +107,7 @@ func (r *Registry) RegisterCheck(c definition.Check, applied ...Applied) error {
 
 // admitCheck completes the registration of a check. The caller holds mu.
 func (r *Registry) admitCheck(c definition.Check) error {
-	if err := r.admitAll(); err != nil {
+	if err := r.admit(c.ServiceID); err != nil {
 		return err
 	}
 	r.renew(c)
@@ -104,28 +120,29 @@ func (r *Registry) checkIDFree(c definition.Check) error {
 	if slices.ContainsFunc(r.nodeChecks, func(n definition.Check) bool { return n.ID == c.ID }) {
 		return fmt.Errorf("check %q is defined in a configuration file; change it there", c.ID)
 	}
-	for _, other := range r.allChecks() {
-		if other.ID == c.ID && other.ServiceID != c.ServiceID {
-			// The error does not name the other service, which may be outside the caller's scope.
-			return fmt.Errorf("there is another check with the ID %q; give each check its own ID", c.ID)
-		}
+	if other, taken := r.running[c.ID]; taken && other.ServiceID != c.ServiceID {
+		// The error does not name the other service, which may be outside the caller's scope.
+		return fmt.Errorf("there is another check with the ID %q; give each check its own ID", c.ID)
 	}
 	return nil
 }
 
 // DeregisterCheck deletes a check that was registered at run time. The error wraps ErrUnknown if there is none.
 func (r *Registry) DeregisterCheck(id string, applied ...Applied) error {
-	return r.apply(applied, func() error {
-		if _, ok := r.runtimeChecks[id]; ok {
+	r.mu.Lock()
+	owner := r.running[id].ServiceID
+	r.mu.Unlock()
+
+	return r.apply(owner, applied, func() error {
+		if _, ok := r.runtimeChecks[id]; ok && owner == wholeNode {
 			delete(r.runtimeChecks, id)
 			return nil
 		}
-		for _, s := range r.registered {
-			if rest := without(s.Checks, id); len(rest) < len(s.Checks) {
-				s.Checks = rest
-				r.registered[s.ID] = s
-				return nil
-			}
+		s := r.registered[owner]
+		if rest := without(s.Checks, id); len(rest) < len(s.Checks) {
+			s.Checks = rest
+			r.registered[owner] = s
+			return nil
 		}
 		return fmt.Errorf("%w: no check %q was registered at run time", ErrUnknown, id)
 	})

@@ -13,7 +13,7 @@ import (
 // check has a new status, and those that have no such check. It does not wait for the disk: after a
 // restart of the agent, the watcher reports again.
 func (r *Registry) ReportContainers(states []api.ContainerState) (changed, unknown []string) {
-	plansChanged := false
+	var outdated []string // the instances to publish again
 	r.mu.Lock()
 	for _, state := range states {
 		status := service.Passing
@@ -28,19 +28,18 @@ func (r *Registry) ReportContainers(states []api.ContainerState) (changed, unkno
 		}
 		if status != c.Result.Status {
 			changed = append(changed, state.ID)
+			outdated = append(outdated, state.ID)
 		}
 		if f := r.flaps[state.ID]; f.stopped != state.Planned {
 			f.stopped = state.Planned
 			r.flaps[state.ID] = f
-			plansChanged = true
+			outdated = append(outdated, state.ID)
 		}
 	}
 	r.mu.Unlock()
 
 	// Damping must see a planned stop before the watcher registers the next process.
-	if plansChanged || len(changed) > 0 {
-		r.Refresh()
-	}
+	r.refreshServices(outdated)
 	return changed, unknown
 }
 
@@ -59,10 +58,9 @@ func (r *Registry) ConfiguredNames() []string {
 func (r *Registry) OtherEndpoints() (list []api.ServiceEndpoint) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for _, s := range r.registered {
-		if !s.HasProcess() {
-			list = append(list, api.ServiceEndpoint{Service: s.Name, Address: s.Address, Port: s.Port})
-		}
+	for id := range r.processless {
+		s := r.registered[id]
+		list = append(list, api.ServiceEndpoint{Service: s.Name, Address: s.Address, Port: s.Port})
 	}
 	return list
 }

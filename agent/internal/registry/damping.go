@@ -51,44 +51,30 @@ func (f *flaps) observe(now time.Time, s *Service, d trust.Damping) {
 	}
 }
 
-// damp updates the penalties and Instance.Flapping of all services. It returns when the next
-// refresh is due, because an instance then stops counting as flapping, or a critical instance
-// stops being kept as a last resort. Zero means never.
-func (r *Registry) damp(now time.Time, services []Service) (due time.Time) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-
-	dueBy := func(at time.Time) {
-		if due.IsZero() || at.Before(due) {
-			due = at
-		}
-	}
-
+// damp updates the penalty and Instance.Flapping of a service. It returns when the next refresh is
+// due, because the instance then stops counting as flapping, or stops being kept as a last resort.
+// Zero means never. The caller holds mu.
+func (r *Registry) damp(now time.Time, s *Service) (due time.Time) {
 	damping := trust.DefaultDamping()
 	damping.HalfLife = r.cfg.FlapHalfLife
-	next := make(map[string]flaps, len(services))
-	for i := range services {
-		s := &services[i]
-		f := r.flaps[s.ID]
-		f.observe(now, s, damping)
-		next[s.ID] = f
+	f := r.flaps[s.ID]
+	f.observe(now, s, damping)
+	r.flaps[s.ID] = f
 
-		_, until, flapping := f.penalty.Suppressed(now, damping)
-		if flapping && !s.Instance.Flapping {
-			r.cfg.Log.Warn("a service is flapping; steady instances are preferred",
-				"service", s.ID, "until", until.Format(time.TimeOnly))
-			metrics.IncrCounter([]string{"gossip", "checks", "flapping"}, 1)
-		}
-		s.Instance.Flapping = flapping
-
-		if flapping {
-			dueBy(until)
-		}
-		if s.Instance.KeepCritical && !r.keptForClosedPort(s.Instance.Status, s.Service, s.Checks) {
-			dueBy(s.keptUntil())
-		}
+	_, until, flapping := f.penalty.Suppressed(now, damping)
+	if flapping && !s.Instance.Flapping {
+		r.cfg.Log.Warn("a service is flapping; steady instances are preferred",
+			"service", s.ID, "until", until.Format(time.TimeOnly))
+		metrics.IncrCounter([]string{"gossip", "checks", "flapping"}, 1)
 	}
-	r.flaps = next
+	s.Instance.Flapping = flapping
+
+	if flapping {
+		due = until
+	}
+	if s.Instance.KeepCritical && !r.keptForClosedPort(s.Instance.Status, s.Service, s.Checks) {
+		due = earliest(due, s.keptUntil())
+	}
 	return due
 }
 

@@ -67,6 +67,7 @@ func (r *Registry) DrainUntilExit(ids []string) {
 // addLease returns a new lease. The caller holds mu.
 func (r *Registry) addLease(ids []string) *Lease {
 	l := &Lease{r: r}
+	r.allLeases = append(r.allLeases, l)
 	for _, id := range ids {
 		s, _ := r.service(id)
 		l.ids = append(l.ids, id)
@@ -76,30 +77,13 @@ func (r *Registry) addLease(ids []string) *Lease {
 	return l
 }
 
-// extendLeases adds each new service to the leases that cover its name, because a program that an
-// update restarts may register with a new ID. A service is new if the settings in before lack its
-// ID. The caller holds mu.
-func (r *Registry) extendLeases(before settings) {
-	if len(r.leases) == 0 {
-		return
-	}
-
-	var all leases
-	for _, ls := range r.leases {
-		all = append(all, ls...)
-	}
-
-	for id, s := range r.all() {
-		_, configured := before.configured[id]
-		_, registered := before.registered[id]
-		if configured || registered {
-			continue
-		}
-		for _, l := range all {
-			if slices.Contains(l.names, s.Name) && !slices.Contains(l.ids, id) {
-				l.ids = append(l.ids, id)
-				r.leases[id] = append(r.leases[id], l)
-			}
+// extendLeases adds a new service to the leases that cover its name, because a program that an update
+// restarts may register with a new ID. The caller holds mu.
+func (r *Registry) extendLeases(s definition.Service) {
+	for _, l := range r.allLeases {
+		if slices.Contains(l.names, s.Name) && !slices.Contains(r.leases[s.ID], l) {
+			l.ids = append(l.ids, s.ID)
+			r.leases[s.ID] = append(r.leases[s.ID], l)
 		}
 	}
 }
@@ -154,6 +138,7 @@ func (l *Lease) Evict() {
 func (l *Lease) Release() {
 	l.r.Refresh() // damping must see the present failures while they are planned
 	l.r.mu.Lock()
+	l.r.allLeases = slices.DeleteFunc(l.r.allLeases, func(other *Lease) bool { return other == l })
 	for _, id := range l.ids {
 		l.r.leases[id] = slices.DeleteFunc(l.r.leases[id], func(other *Lease) bool { return other == l })
 		if len(l.r.leases[id]) == 0 {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io/fs"
 	"maps"
 	"os"
@@ -62,6 +63,9 @@ func CheckFile(path string) error {
 	if err != nil {
 		return err
 	}
+	if _, err := atomicfile.Read(journalPath(path)); err != nil {
+		return err
+	}
 	results, _ := os.ReadFile(resultsPath(path)) // they are measured again
 	return cmp.Or(format.CheckJSON(path, services, formatVersion),
 		format.CheckJSON(resultsPath(path), results, formatVersion))
@@ -84,8 +88,7 @@ func read[T any](file *atomicfile.Keeper, remedy string) (content T, damaged boo
 
 // write saves content, or deletes the file if that is empty.
 func write(file *atomicfile.Keeper, content any, empty bool) error {
-	memoryOnly := file.Path == "" && file.Unusable == nil
-	if empty || memoryOnly {
+	if empty {
 		return file.Save(nil)
 	}
 	data, err := json.Marshal(content)
@@ -99,13 +102,12 @@ func write(file *atomicfile.Keeper, content any, empty bool) error {
 // file of services is damaged, it recovers maintenance and drains from the published instances.
 func (r *Registry) load() {
 	if r.cfg.Path == "" {
-		r.files.services.Unusable = r.cfg.Unusable
 		return
 	}
 	r.files = files{
 		services: atomicfile.Keeper{Path: r.cfg.Path, Log: r.cfg.Log},
 		results:  atomicfile.Keeper{Path: resultsPath(r.cfg.Path), NoSync: true, Log: r.cfg.Log},
-		journal:  journal{path: journalPath(r.cfg.Path)},
+		journal:  journal{path: journalPath(r.cfg.Path), log: r.cfg.Log},
 		reports:  map[string]report{},
 		due:      make(chan struct{}, 1),
 	}
@@ -113,9 +115,6 @@ func (r *Registry) load() {
 	s, damaged := read[saved](&r.files.services, "register its services again")
 	if damaged {
 		s.States = r.publishedStates()
-	}
-	if r.cfg.ForbidScripts {
-		s.forbidScripts()
 	}
 	maps.Copy(r.registered, s.Services)
 	maps.Copy(r.runtimeChecks, s.Checks)
@@ -126,28 +125,42 @@ func (r *Registry) load() {
 		previous, _ := read[savedResults](&r.files.results, "checks start without results")
 		r.files.previous = &previous
 	}
+	r.replay(s.Journal)
 
-	// Replay the reports of ttl checks that came after the last save. They update the saved results
-	// only if both files are from the same save.
-	r.files.journal.id = s.Journal
+	if r.cfg.ForbidScripts {
+		r.forbidScripts()
+	}
+}
+
+// replay applies the lines of the journal that came after the save with an ID.
+func (r *Registry) replay(id string) {
+	// The lines update the saved results only if both files are from the same save.
+	results := map[string]savedResult{}
+	if p := r.files.previous; p != nil && p.Journal == id && p.Checks != nil {
+		results = p.Checks
+	}
+
+	r.files.journal.id = id
 	for _, line := range r.files.journal.read() {
-		r.files.note(line.Check, line.Status, line.Output)
-		if p := r.files.previous; p != nil && p.Journal == s.Journal && p.Checks != nil {
-			p.Checks[line.Check] = line.savedResult
+		if line.Changes != nil {
+			r.replayChanges(line.Changes, results)
+			continue
 		}
+		r.files.note(line.Check, line.Status, line.Output)
+		results[line.Check] = line.savedResult
 	}
 }
 
 // forbidScripts marks all script checks. They stay, because a service without its check would pass.
-func (s saved) forbidScripts() {
-	for _, registered := range s.Services {
+func (s settings) forbidScripts() {
+	for _, registered := range s.registered {
 		for i, c := range registered.Checks {
 			registered.Checks[i].Forbidden = c.HasScript()
 		}
 	}
-	for id, c := range s.Checks {
+	for id, c := range s.runtimeChecks {
 		c.Forbidden = c.HasScript()
-		s.Checks[id] = c
+		s.runtimeChecks[id] = c
 	}
 }
 
@@ -185,7 +198,8 @@ func (r *Registry) journalReports(checks []Check) bool {
 			return false
 		}
 		statusChanged := r.files.reports[c.ID].Status != c.Result.Status
-		if added := r.files.journal.add(c, statusChanged); !added {
+		line := journalLine{Check: c.ID, savedResult: resultOf(c)}
+		if added := r.files.journal.add(line, statusChanged); !added {
 			return false
 		}
 		r.files.note(c.ID, c.Result.Status, c.Output)
@@ -196,16 +210,19 @@ func (r *Registry) journalReports(checks []Check) bool {
 // save writes the files of results and of services, and empties the journal. It returns only an
 // error of the file of services. The caller holds files.mu.
 func (r *Registry) save() error {
+	if r.cfg.Path == "" {
+		return r.withoutFile()
+	}
+
 	r.mu.Lock()
 	current := r.clone()
 	checks := r.results()
+	large := r.large()
+	r.unsaved = unsaved{}
 	r.mu.Unlock()
-	if r.cfg.Path == "" && len(current.registered)+len(current.runtimeChecks)+len(current.states) == 0 {
-		return nil // a restart loses nothing that a client has set
-	}
 
 	reports := r.reportsToSave(checks)
-	journalID := r.files.journal.next(len(reports) > 0)
+	journalID := r.files.journal.next(len(reports) > 0 || large)
 	r.saveResults(checks, journalID)
 
 	content := saved{
@@ -227,6 +244,17 @@ func (r *Registry) save() error {
 	}
 	r.files.reports = reports
 	return err
+}
+
+// withoutFile is the result of a save without Config.Path.
+func (r *Registry) withoutFile() error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	nothingToLose := len(r.registered)+len(r.runtimeChecks)+len(r.states) == 0
+	if r.cfg.Unusable == nil || nothingToLose {
+		return nil
+	}
+	return fmt.Errorf("%w: %w", atomicfile.ErrNotSaved, r.cfg.Unusable)
 }
 
 // reportsToSave returns the report of each ttl check that has a result. A report that is already saved

@@ -33,7 +33,7 @@ func TestForbiddenScriptsStay(t *testing.T) {
 		first.Stop()
 
 		checks := &fakeChecks{results: map[string]check.Result{}}
-		r := New(Config{Path: path, ForbidScripts: forbid, Log: hclog.NewNullLogger(), Publish: func([]service.Instance) {}})
+		r := New(Config{Path: path, ForbidScripts: forbid, Log: hclog.NewNullLogger(), Publish: func([]service.Instance, []string) {}})
 		r.Start(checks)
 		if len(r.Checks()) != 2 {
 			t.Fatalf("got the checks %+v", r.Checks())

@@ -3,7 +3,6 @@ package registry
 import (
 	"maps"
 	"slices"
-	"sort"
 	"strings"
 	"time"
 
@@ -85,17 +84,28 @@ func (r *Registry) servicesWith(checks []Check) []Service {
 	list := make([]Service, 0, len(ids))
 	for _, id := range slices.Compact(ids) {
 		s, _ := r.service(id)
-		_, configured := r.configured[id]
-		one := Service{Service: s, Configured: configured, Leases: len(r.leases[id]), Checks: byService[id]}
-		one.Withheld = r.states[id].withholds() || r.states[""].withholds()
+		own := byService[id]
 		if len(byService[""]) > 0 {
-			one.Checks = slices.Concat(byService[id], byService[""])
-			slices.SortFunc(one.Checks, func(a, b Check) int { return strings.Compare(a.ID, b.ID) })
+			own = slices.Concat(own, byService[""])
+			slices.SortFunc(own, func(a, b Check) int { return strings.Compare(a.ID, b.ID) })
 		}
-		one.Instance = r.instance(s, one.Checks)
-		list = append(list, one)
+		list = append(list, r.withState(s, own))
 	}
 	return list
+}
+
+// withState returns a service with the state that follows from its checks and those of the node. The
+// caller holds mu.
+func (r *Registry) withState(s definition.Service, checks []Check) Service {
+	_, configured := r.configured[s.ID]
+	return Service{
+		Service:    s,
+		Configured: configured,
+		Leases:     len(r.leases[s.ID]),
+		Withheld:   r.states[s.ID].withholds() || r.states[""].withholds(),
+		Instance:   r.instance(s, checks),
+		Checks:     checks,
+	}
 }
 
 // Status returns the state of a service, or "" if there is none with the ID.
@@ -112,157 +122,12 @@ func (r *Registry) Status(id string) service.Status {
 // checksOf returns the checks of a service and of the node, sorted by ID. The caller holds mu.
 func (r *Registry) checksOf(s definition.Service) (checks []Check) {
 	for _, c := range r.appendChecks(r.allNodeChecks(), s) {
-		checks = append(checks, withResult(c, r.checks.Result(c.ID)))
+		if c.ServiceID == "" || c.ServiceID == s.ID { // files also have separate checks of other services
+			checks = append(checks, withResult(c, r.checks.Result(c.ID)))
+		}
 	}
 	slices.SortFunc(checks, func(a, b Check) int { return strings.Compare(a.ID, b.ID) })
 	return checks
-}
-
-// A refresh visits all services. So after one, further results are collected for pausePerService
-// times their number, which keeps the cost of many results proportional to their number.
-const (
-	pausePerService = 100 * time.Microsecond
-	maxPause        = 100 * time.Millisecond
-)
-
-// reported is the part of a result that instances show.
-type reported struct {
-	status     service.Status
-	output     string
-	since      time.Time
-	timedOut   bool
-	unanswered bool
-	latePass   time.Time // each late answer can renew the time in which the instance is kept
-	busy       bool
-	portClosed bool
-	overdue    bool
-}
-
-func reportedOf(r *check.Result) reported {
-	return reported{r.Status, r.Output, r.Since, r.TimedOut(), r.Unanswered, r.LatePass(), r.Busy, r.PortClosed, r.Overdue}
-}
-
-// Changed publishes a new result of a check, unless a refresh has already included it. Right after a
-// refresh, it first waits for further results. It is the function for check.Config.Changed.
-func (r *Registry) Changed(id string, result check.Result) {
-	r.publishing.Lock()
-	known := r.reported[id] == reportedOf(&result)
-	pause := time.Until(r.pauseEnd)
-	r.publishing.Unlock()
-	if !known {
-		time.Sleep(pause)
-		r.Refresh()
-	}
-}
-
-// Refresh publishes the instances if they have changed.
-func (r *Registry) Refresh() {
-	r.publishing.Lock()
-	defer r.publishing.Unlock()
-	r.refresh()
-	r.saveSoon()
-}
-
-// refresh builds all instances from the present results, and publishes them if they have changed.
-// The first call always publishes, and calls after Close never do. The caller holds publishing.
-func (r *Registry) refresh() {
-	r.mu.Lock()
-	checks := r.results()
-	services := r.servicesWith(checks)
-	node, hasNode := r.nodeRecord(checks)
-	r.mu.Unlock()
-
-	// Remember these results. Newer ones are collected until pauseEnd, and share one refresh.
-	r.reported = make(map[string]reported, len(checks))
-	for i := range checks {
-		c := &checks[i]
-		r.reported[c.ID] = reportedOf(&c.Result)
-	}
-	r.pauseEnd = time.Now().Add(min(time.Duration(len(services))*pausePerService, maxPause))
-
-	nextChange := r.damp(time.Now(), services)
-	r.refreshAt(nextChange)
-	r.trackHosts(services)
-
-	// List the instances to publish, and keep them in r.last for comparison in the next refresh.
-	instances := slices.Grow([]service.Instance(nil), len(services))
-	last := make(map[string]service.Instance, len(services))
-	if hasNode {
-		instances = append(instances, node)
-		last[""] = node
-	}
-	r.mu.Lock()
-	for _, s := range services {
-		instances = append(instances, s.Instance)
-		last[s.ID] = r.remembered(s)
-	}
-	r.last = last
-	r.mu.Unlock()
-
-	if r.closed {
-		return
-	}
-	if r.started && slices.EqualFunc(instances, r.published, service.Instance.Equal) {
-		return
-	}
-	r.published = instances
-	r.started = true
-	r.cfg.Publish(instances)
-}
-
-// refreshOne publishes only the instance of a ttl check that got a report. Such a report affects neither
-// damping nor other services. It returns false if a whole refresh is needed: for a check of the node,
-// or for an instance that needs a timer. The caller holds publishing.
-func (r *Registry) refreshOne(c Check) bool {
-	at, found := sort.Find(len(r.published), func(i int) int { return strings.Compare(c.ServiceID, r.published[i].ID) })
-
-	r.mu.Lock()
-	s, _ := r.service(c.ServiceID)
-	if !found || c.ServiceID == "" || r.closed || s.KeepCritical > 0 { // keep_critical needs a timer
-		r.mu.Unlock()
-		return false
-	}
-	i := r.instance(s, r.checksOf(s))
-	if i.TimedOut { // keeping an instance that has timed out needs a timer, too
-		r.mu.Unlock()
-		return false
-	}
-
-	r.last[s.ID] = i
-	r.mu.Unlock()
-
-	r.reported[c.ID] = reportedOf(&c.Result)
-	if !i.Equal(r.published[at]) {
-		r.published = slices.Clone(r.published)
-		r.published[at] = i
-		r.cfg.Publish(r.published)
-	}
-	return true
-}
-
-// Close withdraws all instances, because the agent leaves the cluster. Nothing is published any more.
-func (r *Registry) Close() {
-	r.publishing.Lock()
-	defer r.publishing.Unlock()
-	if r.closed {
-		return
-	}
-	r.closed = true
-
-	// The record of a node that is out of traffic stays. Otherwise the services of its tags would get
-	// traffic until the member has left.
-	var kept []service.Instance
-	if len(r.published) > 0 && r.published[0].ID == "" && !r.published[0].Available() {
-		kept = r.published[:1:1]
-	}
-	r.cfg.Publish(kept)
-}
-
-// Closed reports whether Close has withdrawn the instances.
-func (r *Registry) Closed() bool {
-	r.publishing.Lock()
-	defer r.publishing.Unlock()
-	return r.closed
 }
 
 // instance returns a service as it is published. Its status is the worst of its checks, unless a
@@ -281,7 +146,7 @@ func (r *Registry) instance(s definition.Service, checks []Check) service.Instan
 		Status:   service.Passing,
 		Drain:    r.states[s.ID].Drain || r.states[""].Drain || r.leases[s.ID].drain(),
 		Flapping: last.Flapping,
-		Resolved: r.hosts[s.Address],
+		Resolved: r.resolved(s.Address),
 	}
 
 	r.applyChecks(&i, checks, &last, known)

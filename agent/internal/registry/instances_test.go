@@ -25,7 +25,7 @@ func newTimedRig(t *testing.T, cfg Config, s definition.Service) *timedRig {
 	t.Helper()
 	r := &timedRig{rig: rig{checks: &fakeChecks{results: map[string]check.Result{}}}}
 	cfg.Log, cfg.FlapHalfLife = hclog.NewNullLogger(), 2*time.Minute
-	cfg.Publish = func(list []service.Instance) { r.latest.Store(&list[0]) }
+	cfg.Publish = asList(func(list []service.Instance) { r.latest.Store(&list[0]) })
 	r.Registry = New(cfg)
 	if err := r.Configure([]definition.Service{s}, nil); err != nil {
 		t.Fatal(err)
@@ -109,10 +109,10 @@ func TestManyResults(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const n = 200
 		var publications, passing atomic.Int64
-		r := New(Config{Log: hclog.NewNullLogger(), Publish: func(list []service.Instance) {
+		r := New(Config{Log: hclog.NewNullLogger(), Publish: asList(func(list []service.Instance) {
 			publications.Add(1)
 			passing.Store(int64(len(slices.DeleteFunc(slices.Clone(list), func(i service.Instance) bool { return !i.Available() }))))
-		}})
+		})})
 		var services []definition.Service
 		for i := range n {
 			id := fmt.Sprint("s", i)

@@ -80,7 +80,7 @@ func TestJournal(t *testing.T) {
 		for range maxJournal/len(output) + 10 {
 			n.must(n.UpdateCheck("service:web", service.Warning, output))
 		}
-		if size := len(n.file("checks.log")); size > maxJournal {
+		if size := len(n.file("checks.log")); size > maxJournal+journalPerService+2*len(output) {
 			n.t.Errorf("the journal has %d bytes", size)
 		}
 	})

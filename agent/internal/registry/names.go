@@ -1,9 +1,6 @@
 package registry
 
 import (
-	"sort"
-	"strings"
-
 	"github.com/gossip/gossip/agent/service"
 )
 
@@ -20,11 +17,10 @@ func (r *Registry) NameOf(id string) (name string, found bool) {
 func (r *Registry) OwnerOf(check string) (name string, status service.Status, found bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	checks := r.allChecks()
-	at, found := sort.Find(len(checks), func(i int) int { return strings.Compare(check, checks[i].ID) })
+	c, found := r.check(check)
 	if !found {
 		return "", "", false
 	}
-	s, _ := r.service(checks[at].ServiceID)
-	return s.Name, r.checks.Result(check).Status, true
+	s, _ := r.service(c.ServiceID)
+	return s.Name, c.Result.Status, true
 }

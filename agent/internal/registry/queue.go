@@ -35,15 +35,14 @@ type queue struct {
 
 // batch is the changes of one write. Read its errors after done is closed.
 type batch struct {
-	whole   bool             // both files must be written
-	err     error            // the result of writing both files
+	err     error            // the result of saving Registry.unsaved
 	reports map[string]error // the ttl checks to save, by ID, each with the error for its client
 	done    chan struct{}
 }
 
-// enqueue adds the result of a ttl check to the next write, and returns the batch of that write. An
-// empty checkID requests a save of everything.
-func (r *Registry) enqueue(checkID string) *batch {
+// enqueue requests a write of r.unsaved, and of the reports of some ttl checks. It returns the batch of
+// that write.
+func (r *Registry) enqueue(checkIDs ...string) *batch {
 	q := &r.queue
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -51,10 +50,8 @@ func (r *Registry) enqueue(checkID string) *batch {
 	if q.next == nil {
 		q.next = &batch{reports: map[string]error{}, done: make(chan struct{})}
 	}
-	if checkID == "" {
-		q.next.whole = true
-	} else {
-		q.next.reports[checkID] = nil
+	for _, id := range checkIDs {
+		q.next.reports[id] = nil
 	}
 
 	// Start the writing goroutine, unless it is running. It ends when the queue is empty.
@@ -101,8 +98,8 @@ func (b *batch) await(applied []Applied, limit time.Duration) bool {
 	}
 }
 
-// saveBatch writes a batch, and wakes the clients that wait for it. Reports of ttl checks go to the
-// journal if few of them change a status. Otherwise, or if the journal fails, it writes both files.
+// saveBatch writes a batch, and wakes the clients that wait for it. It appends to the journal if it can,
+// and few reports of ttl checks change a status. Otherwise, or if the journal fails, it writes both files.
 func (r *Registry) saveBatch(b *batch) {
 	defer close(b.done)
 	r.files.mu.Lock()
@@ -121,10 +118,11 @@ func (r *Registry) saveBatch(b *batch) {
 			statusChanged = append(statusChanged, id)
 		}
 	}
+	pending, fitsJournal := r.takeUnsaved()
 	r.mu.Unlock()
 
-	if !b.whole && len(statusChanged) <= maxSyncs {
-		if journaled := r.journalReports(reported); journaled {
+	if fitsJournal && len(statusChanged) <= maxSyncs {
+		if journaled := r.journalChanges(pending) && r.journalReports(reported); journaled {
 			return
 		}
 	}

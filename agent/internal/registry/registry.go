@@ -11,7 +11,6 @@ import (
 	"net/netip"
 	"reflect"
 	"slices"
-	"sort"
 	"sync"
 	"time"
 
@@ -25,7 +24,8 @@ import (
 
 // Checks runs health checks. See package check.
 type Checks interface {
-	Set(checks []definition.Check)
+	Set(checks []definition.Check, removed ...string)
+	Unreported() []string
 	Results() map[string]check.Result
 	Result(id string) check.Result
 	Update(id string, status service.Status, output string) error
@@ -48,12 +48,13 @@ type Config struct {
 	Path string
 	// Unusable is why there is no Path although one is configured. Changes then report it.
 	Unusable error
-	// Publish receives the instances after each change, sorted by ID. Calls do not overlap. If the
-	// node has checks, tagged addresses, a drain or maintenance, the first one has no ID and stands for the node.
-	Publish func([]service.Instance)
-	// Admit receives all instances as they would be after a registration or reload. An error refuses
-	// the change. It must not call the registry. Optional.
-	Admit func([]service.Instance) error
+	// Publish receives the instances that are new or have changed, and the IDs of those that are gone. The
+	// first call has all instances, even if there are none. Calls do not overlap. If the node has checks,
+	// tagged addresses, a drain or maintenance, an instance without an ID stands for it.
+	Publish func(changed []service.Instance, removed []string)
+	// Admit receives what Publish would receive after a registration or reload, and may also get
+	// unchanged instances. An error refuses the change. It must not call the registry. Optional.
+	Admit func(changed []service.Instance, removed []string) error
 	// Before are the instances that this agent published in its last run. They keep their state until
 	// their checks have results, so that a quick restart of the agent does not take services out of
 	// traffic.
@@ -82,27 +83,32 @@ type Registry struct {
 
 	mu sync.Mutex
 	settings
-	sortedChecks []definition.Check // the cached result of allChecks; nil during a change of the settings
+	running      map[string]definition.Check // the checks that follow from the settings, by ID
+	sortedChecks []definition.Check          // the cached result of allChecks, or nil
+	processless  map[string]bool             // the IDs of the registered services that are tied to no process
+	unsaved      unsaved
 	// resumed has the checks of the last run that still lack a result. Until they have one, their
 	// instances keep the status of Config.Before.
-	resumed map[string]bool
-	last    map[string]service.Instance // as published, at first in the last run; by ID
-	flaps   map[string]flaps            // by ID of the service
-	hosts   map[string][]string         // IP addresses by host name
-	leases  map[string]leases           // by ID of the service
-	hold    state                       // the unsaved maintenance of the node, from Hold
-	held    map[string]state            // the same by name of the service, from HoldService
-	absent  bool                        // this run began after an absence; see absence.go
+	resumed   map[string]bool
+	last      map[string]service.Instance // as published, at first in the last run; by ID
+	flaps     map[string]flaps            // by ID of the service
+	hosts     map[string]*host            // by host name
+	leases    map[string]leases           // by ID of the service
+	allLeases leases                      // each lease once
+	hold      state                       // the unsaved maintenance of the node, from Hold
+	held      map[string]state            // the same by name of the service, from HoldService
+	absent    bool                        // this run began after an absence; see absence.go
 
 	replaced         map[string]time.Time // by ID: when another instance may have taken over as the primary
 	standbyWithdrawn map[string]time.Time // by ID: when a standby of its service last went into maintenance
 
 	lastPause time.Time // when the agent last continued after more than maxAbsence
 
-	publishing      sync.Mutex // held from a change until it is published, before mu; guards the fields below
-	published       []service.Instance
+	publishing      sync.Mutex                  // held from a change until it is published, before mu; guards the fields below
+	published       map[string]service.Instance // by ID
 	started, closed bool
-	reported        map[string]reported // the results of the last refresh, by check
+	reported        map[string]reported // the results that the published instances show, by check
+	dueAt           time.Time           // when due fires; zero means never
 	pauseEnd        time.Time           // until then, new results are collected for one refresh
 
 	files files
@@ -149,19 +155,29 @@ func New(cfg Config) *Registry {
 			runtimeChecks: map[string]definition.Check{},
 			states:        map[string]state{},
 		},
-		last:    map[string]service.Instance{},
-		leases:  map[string]leases{},
-		held:    map[string]state{},
-		hosts:   map[string][]string{},
-		newHost: make(chan struct{}, 1),
-		due:     time.NewTimer(0),
+		running:          map[string]definition.Check{},
+		processless:      map[string]bool{},
+		last:             map[string]service.Instance{},
+		flaps:            map[string]flaps{},
+		leases:           map[string]leases{},
+		held:             map[string]state{},
+		hosts:            map[string]*host{},
+		replaced:         map[string]time.Time{},
+		standbyWithdrawn: map[string]time.Time{},
+		published:        map[string]service.Instance{},
+		reported:         map[string]reported{},
+		newHost:          make(chan struct{}, 1),
+		due:              time.NewTimer(0),
 	}
 
 	for _, i := range cfg.Before {
 		r.last[i.ID] = i
-		r.hosts[i.Address] = i.Resolved
+		if isHostName(i.Address) {
+			r.hosts[i.Address] = &host{addrs: i.Resolved, services: map[string]bool{}}
+		}
 	}
 	r.load()
+	r.indexAll()
 	return r
 }
 
@@ -182,7 +198,7 @@ func (r *Registry) Start(checks Checks) {
 // Configure replaces the services and node checks of the configuration files. They win over registered
 // ones with the same ID, which are deleted. After Start, Config.Admit can refuse the change.
 func (r *Registry) Configure(services []definition.Service, checks []definition.Check) error {
-	err := r.apply(nil, func() error {
+	err := r.apply(wholeNode, nil, func() error {
 		before := r.all()
 		r.configured = make(map[string]definition.Service, len(services))
 		r.nodeChecks = checks
@@ -204,88 +220,15 @@ func (r *Registry) Configure(services []definition.Service, checks []definition.
 			s.Checks = slices.DeleteFunc(slices.Clone(s.Checks), func(c definition.Check) bool { return taken[c.ID] })
 			r.registered[id] = s
 		}
-		return r.admit(before)
+		if reflect.DeepEqual(before, r.all()) {
+			return nil
+		}
+		return r.admit(wholeNode)
 	})
 	if errors.Is(err, atomicfile.ErrNotSaved) {
 		return nil // the configuration files have this change
 	}
 	return err
-}
-
-// Applied is called when a change is in effect, before the wait for the disk. Callers release their
-// locks in it.
-type Applied func()
-
-// apply makes a change and saves it. If only the save fails, the change stays in effect, so that a
-// host with a full disk can be taken out of traffic. The error then wraps atomicfile.ErrNotSaved.
-func (r *Registry) apply(applied []Applied, change func() error) error {
-	if err := r.commit(change); err != nil {
-		return err
-	}
-	if r.checks == nil { // nothing is saved before Start
-		return nil
-	}
-
-	b := r.enqueue("")
-	if !b.await(applied, saveWait) {
-		return errSlowDisk
-	}
-	return b.err
-}
-
-// commit changes the settings and the running checks together, and publishes the result. No reader
-// sees one without the other. After an error, nothing has changed.
-func (r *Registry) commit(change func() error) error {
-	r.publishing.Lock()
-	defer r.publishing.Unlock()
-
-	r.mu.Lock()
-	before := r.clone()
-	sorted := r.sortedChecks
-	r.sortedChecks = nil // so that allChecks shows the new settings during the change
-	if err := change(); err != nil {
-		r.settings = before
-		r.sortedChecks = sorted
-		r.mu.Unlock()
-		return err
-	}
-
-	// r.checks is nil before Start. Until then, nothing runs or is published.
-	r.sortedChecks = r.allChecks()
-	if r.checks != nil {
-		r.extendLeases(before)
-		r.checks.Set(r.sortedChecks)
-	}
-	r.mu.Unlock()
-
-	if r.checks != nil {
-		r.refresh()
-	}
-	return nil
-}
-
-// admit asks whether the services can be published, if they differ from before. The caller holds mu.
-func (r *Registry) admit(before map[string]definition.Service) error {
-	if reflect.DeepEqual(before, r.all()) {
-		return nil
-	}
-	return r.admitAll()
-}
-
-// admitAll asks whether the services and the checks of the node can be published. The caller holds mu.
-func (r *Registry) admitAll() error {
-	if r.cfg.Admit == nil || r.checks == nil {
-		return nil
-	}
-	var instances []service.Instance
-	checks := r.results()
-	if node, ok := r.nodeRecord(checks); ok {
-		instances = append(instances, node)
-	}
-	for _, s := range r.servicesWith(checks) {
-		instances = append(instances, s.Instance)
-	}
-	return r.cfg.Admit(instances)
 }
 
 // renew restarts the time of ttl checks that are registered again as healthy. Some clients do that
@@ -301,7 +244,7 @@ func (r *Registry) renew(checks ...definition.Check) {
 // Register adds a service, or replaces one with the same ID. Without replaceChecks, checks that are
 // not in the new definition stay.
 func (r *Registry) Register(s definition.Service, replaceChecks bool, applied ...Applied) error {
-	return r.apply(applied, func() error {
+	return r.apply(s.ID, applied, func() error {
 		if _, ok := r.configured[s.ID]; ok {
 			return fmt.Errorf("service %q is defined in a configuration file; change it there", s.ID)
 		}
@@ -311,11 +254,11 @@ func (r *Registry) Register(s definition.Service, replaceChecks bool, applied ..
 			}
 		}
 
-		before := r.all()
+		before := r.registered[s.ID]
 		given := s.Checks
 		s.Checks = slices.Clone(given)
 		if !replaceChecks {
-			for _, c := range r.registered[s.ID].Checks {
+			for _, c := range before.Checks {
 				if !slices.ContainsFunc(s.Checks, func(n definition.Check) bool { return n.ID == c.ID }) {
 					s.Checks = append(s.Checks, c)
 				}
@@ -323,8 +266,10 @@ func (r *Registry) Register(s definition.Service, replaceChecks bool, applied ..
 		}
 
 		r.registered[s.ID] = s
-		if err := r.admit(before); err != nil {
-			return err
+		if !reflect.DeepEqual(before, s) {
+			if err := r.admit(s.ID); err != nil {
+				return err
+			}
 		}
 		r.renew(given...)
 		return nil
@@ -333,7 +278,7 @@ func (r *Registry) Register(s definition.Service, replaceChecks bool, applied ..
 
 // Deregister deletes a service and its checks. The error wraps ErrUnknown if there is none.
 func (r *Registry) Deregister(id string, applied ...Applied) error {
-	return r.apply(applied, func() error {
+	return r.apply(id, applied, func() error {
 		if _, ok := r.configured[id]; ok {
 			return fmt.Errorf("service %q is defined in a configuration file; delete it there and reload the agent", id)
 		}
@@ -361,7 +306,7 @@ func (r *Registry) Drain(id string, on bool, applied ...Applied) error {
 
 // order changes and saves what an operator has ordered for a service, or for the node if id is empty.
 func (r *Registry) order(id string, applied []Applied, change func(*state)) error {
-	return r.apply(applied, func() error {
+	return r.apply(id, applied, func() error {
 		if _, ok := r.service(id); !ok && id != "" {
 			return fmt.Errorf("%w: there is no service %q on this agent", ErrUnknown, id)
 		}
@@ -371,6 +316,7 @@ func (r *Registry) order(id string, applied []Applied, change func(*state)) erro
 		if s == (state{}) {
 			delete(r.states, id)
 		}
+		r.unsaved.all = true // orders are rare, and must never be only in the journal; see smallHost
 		return nil
 	})
 }
@@ -416,9 +362,8 @@ func (r *Registry) update(id string, status service.Status, output string) (Chec
 	if alreadyPublished {
 		return c, nil
 	}
-	if done := r.refreshOne(c); !done {
-		r.refresh()
-	}
+	r.reported[id] = reportedOf(&c.Result) // the caller saves this result, so refresh need not
+	r.refresh(c.ServiceID)
 	return c, nil
 }
 
@@ -438,19 +383,6 @@ func (r *Registry) all() map[string]definition.Service {
 	return all
 }
 
-// allChecks returns the checks of the node and of all services, sorted by ID. Do not modify them.
-func (r *Registry) allChecks() []definition.Check {
-	if r.sortedChecks != nil {
-		return r.sortedChecks
-	}
-	checks := r.allNodeChecks()
-	for _, s := range r.all() {
-		checks = r.appendChecks(checks, s)
-	}
-	sort.Slice(checks, func(i, j int) bool { return checks[i].ID < checks[j].ID })
-	return checks
-}
-
 // appendChecks adds the checks of a service as they run.
 func (r *Registry) appendChecks(list []definition.Check, s definition.Service) []definition.Check {
 	for _, c := range s.WithProcessCheck().Checks {
@@ -462,7 +394,7 @@ func (r *Registry) appendChecks(list []definition.Check, s definition.Service) [
 // Expire deletes services whose check has been critical for longer than their definition allows. That
 // time starts again after a pause of the agent, and after a run that the agent could not start.
 func (r *Registry) Expire(now time.Time) {
-	err := r.commit(func() error {
+	err := r.commit(wholeNode, func() error {
 		before := len(r.registered)
 		for _, c := range r.results() {
 			if r.requiresDeregistration(c, now) {
@@ -477,7 +409,7 @@ func (r *Registry) Expire(now time.Time) {
 		return nil
 	})
 	if err == nil {
-		r.enqueue("") // a failed save is logged and repeated
+		r.enqueue() // a failed save is logged and repeated
 	}
 }
 

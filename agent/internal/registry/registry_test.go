@@ -3,7 +3,9 @@ package registry
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -22,16 +24,32 @@ type fakeChecks struct {
 	results map[string]check.Result
 }
 
-func (f *fakeChecks) Set(checks []definition.Check) {
-	f.ids = nil
+func (f *fakeChecks) Set(checks []definition.Check, removed ...string) {
+	f.ids = slices.DeleteFunc(f.ids, func(id string) bool { return slices.Contains(removed, id) })
 	for _, c := range checks {
 		f.ids = append(f.ids, c.ID)
 		if _, ok := f.results[c.ID]; !ok {
 			f.results[c.ID] = check.Result{Status: c.Status}
 		}
 	}
+	f.ids = slices.Compact(slices.Sorted(slices.Values(f.ids)))
 }
 
+// asList returns a Config.Publish that passes all published instances to a function, sorted by ID.
+func asList(receive func([]service.Instance)) func([]service.Instance, []string) {
+	published := map[string]service.Instance{}
+	return func(changed []service.Instance, removed []string) {
+		for _, i := range changed {
+			published[i.ID] = i
+		}
+		for _, id := range removed {
+			delete(published, id)
+		}
+		receive(slices.SortedFunc(maps.Values(published), func(a, b service.Instance) int { return strings.Compare(a.ID, b.ID) }))
+	}
+}
+
+func (f *fakeChecks) Unreported() []string             { return nil }
 func (f *fakeChecks) Results() map[string]check.Result { return f.results }
 func (f *fakeChecks) Result(id string) check.Result    { return f.results[id] }
 
@@ -69,7 +87,7 @@ type rig struct {
 func newRig(t *testing.T, path string, before ...service.Instance) *rig {
 	t.Helper()
 	r := &rig{checks: &fakeChecks{results: map[string]check.Result{}}, path: path, published: "nothing"}
-	r.Registry = New(Config{Path: path, Before: before, Log: hclog.NewNullLogger(), Publish: func(list []service.Instance) {
+	r.Registry = New(Config{Path: path, Before: before, Log: hclog.NewNullLogger(), Publish: asList(func(list []service.Instance) {
 		r.published = ""
 		for _, i := range list {
 			if i.ID == "" { // the node
@@ -84,7 +102,7 @@ func newRig(t *testing.T, path string, before ...service.Instance) *rig {
 			}
 			r.published += "; "
 		}
-	}})
+	})})
 	r.Start(r.checks)
 	return r
 }
@@ -289,10 +307,15 @@ func TestAdmit(t *testing.T) {
 	onNode(t, "refusal changes nothing", func(n *node) {
 		n.must(n.register(ttl))
 		full := errors.New("full")
-		n.cfg.Admit = func(list []service.Instance) error { return fmt.Errorf("%w: %d", full, len(list)) }
-		for _, err := range []error{n.register(`{"name":"db"}`), n.Configure([]definition.Service{web("web"), web("db")}, nil)} {
-			if fmt.Sprint(err) != "full: 2" {
-				n.t.Errorf("got %v", err)
+		n.cfg.Admit = func(changed []service.Instance, removed []string) error {
+			return fmt.Errorf("%w: %d %v", full, len(changed), removed)
+		}
+		for want, err := range map[string]error{
+			"full: 1 []": n.register(`{"name":"db"}`),
+			"full: 2 []": n.Configure([]definition.Service{web("web"), web("db")}, nil),
+		} {
+			if fmt.Sprint(err) != want {
+				n.t.Errorf("got %v, want %s", err, want)
 			}
 		}
 		n.must(errors.Join(n.register(ttl), n.Configure(nil, nil), n.report(service.Warning)))

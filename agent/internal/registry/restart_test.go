@@ -63,7 +63,7 @@ func (n *node) must(err error) {
 func (n *node) start() {
 	n.statuses = map[service.Status]bool{}
 	log := hclog.NewNullLogger()
-	r := New(Config{Path: filepath.Join(n.dir, "services.json"), Before: n.instances, Boot: n.boot, Log: log, Publish: func(list []service.Instance) {
+	r := New(Config{Path: filepath.Join(n.dir, "services.json"), Before: n.instances, Boot: n.boot, Log: log, Publish: asList(func(list []service.Instance) {
 		n.lock.Lock()
 		defer n.lock.Unlock()
 		n.instances = list
@@ -72,7 +72,7 @@ func (n *node) start() {
 				n.statuses[i.Status] = true
 			}
 		}
-	}})
+	})})
 	runner := check.New(check.Config{
 		Log: log, Changed: func(id string, result check.Result) { r.Changed(id, result) },
 		Alias: func(string) service.Status { return service.Passing }, Simulate: n.probe,

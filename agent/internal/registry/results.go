@@ -31,8 +31,8 @@ type savedResults struct {
 
 type savedResult struct {
 	Service   string         `json:"service,omitempty"`
-	Type      string         `json:"type"`
-	Status    service.Status `json:"status"`
+	Type      string         `json:"type,omitempty"`
+	Status    service.Status `json:"status,omitempty"`
 	Output    string         `json:"output,omitempty"`
 	Since     time.Time      `json:"since,omitzero"`
 	Expires   time.Time      `json:"expires,omitzero"`
@@ -53,15 +53,23 @@ func (r *Registry) saveResults(checks []Check, journal string) {
 		Boot:    r.cfg.Boot,
 	}
 	for _, c := range checks {
-		if r.drainedByLease(c.ServiceID) { // after a crash, the service may have changed since this result
-			continue
+		if result, ok := r.resultToSave(c); ok {
+			content.Checks[c.ID] = result
 		}
-		if c.Type != definition.TypeTTL { // the next run replaces it
-			c.Output = check.Summary(c.Output, maxOutput)
-		}
-		content.Checks[c.ID] = resultOf(c)
 	}
-	_ = write(&r.files.results, content, len(checks) == 0)
+	// The results in the journal count only together with this file.
+	_ = write(&r.files.results, content, len(checks) == 0 && journal == "")
+}
+
+// resultToSave returns the saved form of a result, or false if it must not be saved.
+func (r *Registry) resultToSave(c Check) (savedResult, bool) {
+	if r.drainedByLease(c.ServiceID) { // after a crash, the service may have changed since this result
+		return savedResult{}, false
+	}
+	if c.Type != definition.TypeTTL { // the next run replaces it
+		c.Output = check.Summary(c.Output, maxOutput)
+	}
+	return resultOf(c), true
 }
 
 func resultOf(c Check) savedResult {
@@ -97,9 +105,12 @@ func (r *Registry) keepResults(ctx context.Context) {
 		case <-due:
 			due = nil
 			paused = time.After(savePause)
-		case <-tick.C: // save without a change, to record the time
+		case <-tick.C: // save even without a change, to record the time
+			r.mu.Lock()
+			r.unsaved.all = true
+			r.mu.Unlock()
 		}
-		r.enqueue("") // a failure is logged and repeated
+		r.enqueue() // a failure is logged and repeated
 	}
 }
 

@@ -29,11 +29,20 @@ func (r *Registry) Run(ctx context.Context) {
 	}
 }
 
-// refreshAt lets Run call Refresh at a time; zero means never.
+// refreshAt lets Run call Refresh at a time; zero means never. The caller holds publishing.
 func (r *Registry) refreshAt(at time.Time) {
+	r.dueAt = at
 	if at.IsZero() {
 		r.due.Stop()
 	} else {
 		r.due.Reset(time.Until(at))
 	}
+}
+
+// earliest returns the earlier of two times, where zero means never.
+func earliest(a, b time.Time) time.Time {
+	if a.IsZero() || (!b.IsZero() && b.Before(a)) {
+		return b
+	}
+	return a
 }

@@ -35,12 +35,28 @@ const (
 func takeovers(old, next *view.Snapshot, services map[string]bool) map[string][]takeover {
 	found := map[string][]takeover{}
 	for was, is := range view.Changes(old.Nodes(), next.Nodes()) {
-		before := instancesOf(was, services)
-		for id, i := range instancesOf(is, services) {
-			lost := was != nil && was.Status == view.StatusAlive && is.Status == view.StatusFailed
-			if sign := signOf(before[id], i, lost); sign != noSign {
-				name := strings.ToLower(i.Name)
-				found[name] = append(found[name], takeover{id, is.Name == next.Local, sign})
+		lost := was != nil && is != nil && was.Status == view.StatusAlive && is.Status == view.StatusFailed
+		before := instancesOf(was)
+		for _, i := range instancesOf(is) {
+			name := strings.ToLower(i.Name)
+			if !services[name] {
+				continue
+			}
+
+			// Both lists are sorted, so the earlier state of the instance is the next with its ID.
+			for len(before) > 0 && before[0].ID < i.ID {
+				before = before[1:]
+			}
+			var earlier service.Instance
+			if len(before) > 0 && before[0].ID == i.ID {
+				if services[strings.ToLower(before[0].Name)] {
+					earlier = before[0]
+				}
+				before = before[1:]
+			}
+
+			if sign := signOf(earlier, i, lost); sign != noSign {
+				found[name] = append(found[name], takeover{i.ID, is.Name == next.Local, sign})
 			}
 		}
 	}
@@ -87,17 +103,17 @@ func mayBePromoted(was, is service.Instance, lost bool) bool {
 	return standby && (lost || is.Status != was.Status || !is.Since.Equal(was.Since))
 }
 
-// instancesOf returns the instances of some services by ID. m may be nil.
-func instancesOf(m *view.Member, services map[string]bool) map[string]service.Instance {
+// instancesOf returns the instances of a member, sorted by ID. m may be nil.
+func instancesOf(m *view.Member) []service.Instance {
 	if m == nil {
 		return nil
 	}
-	byID := map[string]service.Instance{}
-	instances, _ := m.Instances() // the DNS server logs tags that cannot be read
-	for _, i := range instances {
-		if services[strings.ToLower(i.Name)] {
-			byID[i.ID] = i
-		}
+	byID := func(a, b service.Instance) int { return strings.Compare(a.ID, b.ID) }
+	fromTags, _ := service.FromTags(m.Tags) // the DNS server logs tags that cannot be read
+	if len(fromTags) == 0 && slices.IsSortedFunc(m.Registered, byID) {
+		return m.Registered // without a copy
 	}
-	return byID
+	instances, _ := m.Instances()
+	slices.SortStableFunc(instances, byID)
+	return instances
 }

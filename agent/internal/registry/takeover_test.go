@@ -1,9 +1,11 @@
 package registry
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
+	"github.com/gossip/gossip/agent/internal/view"
 	"github.com/gossip/gossip/agent/service"
 )
 
@@ -30,6 +32,34 @@ func TestMayBePromoted(t *testing.T) {
 	} {
 		if got := mayBePromoted(tt.was, tt.is, tt.lost); got != tt.want {
 			t.Errorf("%s: got %t", name, got)
+		}
+	}
+}
+
+// Each instance is compared with its own earlier state, whatever has changed beside it.
+func TestTakeovers(t *testing.T) {
+	t.Parallel()
+	snapshot := func(tags map[string]string, ids ...string) *view.Snapshot {
+		m := &view.Member{Name: "other", Status: view.StatusAlive, Tags: tags}
+		for _, id := range ids {
+			m.Registered = append(m.Registered, service.Instance{ID: id, Name: "DB", Weight: 1, Status: service.Passing})
+		}
+		return &view.Snapshot{Members: []*view.Member{m}}
+	}
+	cache := map[string]string{"svc:cache": "80"}
+	for name, tt := range map[string]struct {
+		old, next *view.Snapshot
+		want      string
+	}{
+		"removed":         {snapshot(nil, "a", "b", "c"), snapshot(nil, "b"), "map[]"},
+		"added":           {snapshot(nil, "a", "c"), snapshot(nil, "a", "b", "c"), "map[db:[{b false 1}]]"},
+		"added by a tag":  {snapshot(nil, "a", "z"), snapshot(cache, "a", "z"), "map[cache:[{cache false 1}]]"},
+		"beside a tag":    {snapshot(cache, "a", "z"), snapshot(cache, "z"), "map[]"},
+		"a new member":    {&view.Snapshot{}, snapshot(nil, "a"), "map[db:[{a false 1}]]"},
+		"a member leaves": {snapshot(nil, "a"), &view.Snapshot{}, "map[]"},
+	} {
+		if got := fmt.Sprint(takeovers(tt.old, tt.next, map[string]bool{"db": true, "cache": true})); got != tt.want {
+			t.Errorf("%s: got %s, want %s", name, got, tt.want)
 		}
 	}
 }

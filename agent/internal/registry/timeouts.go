@@ -1,6 +1,7 @@
 package registry
 
 import (
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -74,13 +75,13 @@ func (s *Service) keptUntil() time.Time {
 // until it passes again. That includes instances that are not critical yet: a replica can be promoted
 // before the check of its primary times out. applies selects services by their names in lower case.
 func (r *Registry) NoteTakeovers(old, next *view.Snapshot, applies func(service string) bool) {
-	names := r.keepable()
 	services := map[string]bool{}
-	for _, name := range names {
-		if applies(name) {
-			services[name] = true
-		}
+	r.mu.Lock()
+	for _, name := range r.keepable {
+		services[name] = true
 	}
+	r.mu.Unlock()
+	maps.DeleteFunc(services, func(name string, _ bool) bool { return !applies(name) })
 	if len(services) == 0 {
 		return
 	}
@@ -89,62 +90,55 @@ func (r *Registry) NoteTakeovers(old, next *view.Snapshot, applies func(service 
 	if len(found) == 0 {
 		return
 	}
-	if affectsKept := r.recordTakeovers(names, found); affectsKept {
+	if affectsKept := r.recordTakeovers(found); affectsKept {
 		r.Refresh()
 	}
 }
 
-// keepable returns the services that can be kept after timeouts, because a check connects to the
-// instance itself. It maps their IDs to their names in lower case.
-func (r *Registry) keepable() map[string]string {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	names := map[string]string{}
-	checks := r.allChecks()
-	for n := range checks {
-		if !checks[n].AtInstance {
+// keepable yields the services that can be kept after timeouts, because a check connects to the instance
+// itself: the ID, and the name in lower case, once for each such check. The caller holds mu.
+func (r *Registry) keepable(yield func(id, name string) bool) {
+	for _, c := range r.running {
+		if !c.AtInstance {
 			continue
 		}
-		if s, ok := r.service(checks[n].ServiceID); ok {
-			names[s.ID] = strings.ToLower(s.Name)
+		if s, ok := r.service(c.ServiceID); ok && !yield(s.ID, strings.ToLower(s.Name)) {
+			return
 		}
 	}
-	return names
 }
 
-// recordTakeovers updates r.replaced for each local instance that another instance
-// may have replaced as the primary. names maps the IDs of the local instances to their service
-// names, and found has the possible new primaries by service name. The result is true if a replaced
+// recordTakeovers updates r.replaced for each local instance that another instance may have replaced as
+// the primary. found has the possible new primaries by service name. The result is true if a replaced
 // instance is being kept as a last resort.
-func (r *Registry) recordTakeovers(names map[string]string, found map[string][]takeover) (kept bool) {
+func (r *Registry) recordTakeovers(found map[string][]takeover) (kept bool) {
 	r.publishing.Lock() // or a refresh in progress could publish an instance that r.last lacks
 	defer r.publishing.Unlock()
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
-	replaced := make(map[string]time.Time, len(names))
-	withdrawals := make(map[string]time.Time, len(names))
-	for id, name := range names {
-		replaced[id] = r.replaced[id]
-		withdrawals[id] = r.standbyWithdrawn[id]
+	now := time.Now()
+	for id, name := range r.keepable {
+		replaced := r.replaced[id]
+		withdrawal := r.standbyWithdrawn[id]
 		for _, by := range found[name] {
 			switch {
 			case by.local && by.id == id:
 			// An instance does not replace itself.
 			case by.sign == promoted:
-				replaced[id] = time.Now()
+				replaced = now
 			case by.sign == withdrawn:
-				withdrawals[id] = time.Now()
-			case by.sign == promotedWhileOut && withdrawals[id].After(replaced[id]):
-				replaced[id] = withdrawals[id]
+				withdrawal = now
+			case by.sign == promotedWhileOut && withdrawal.After(replaced):
+				replaced = withdrawal
 			}
 		}
-		if replaced[id].After(r.replaced[id]) && r.last[id].KeepCritical {
+
+		if replaced.After(r.replaced[id]) && r.last[id].KeepCritical {
 			kept = true
 		}
+		r.replaced[id] = replaced
+		r.standbyWithdrawn[id] = withdrawal
 	}
-
-	r.replaced = replaced
-	r.standbyWithdrawn = withdrawals
 	return kept
 }

@@ -82,10 +82,10 @@ func newHosts(t *testing.T, n, seed int) []*host {
 		hosts[i], byName[name] = h, h
 		list = append(list, &view.Member{Name: name, Status: view.StatusAlive, DelegateMax: view.GossipVersion})
 		log := hclog.NewNullLogger()
-		h.registry = registry.New(registry.Config{Log: log, FlapHalfLife: time.Minute, Publish: func(all []service.Instance) {
+		h.registry = registry.New(registry.Config{Log: log, FlapHalfLife: time.Minute, Publish: func(changed []service.Instance, _ []string) {
 			h.mu.Lock()
 			defer h.mu.Unlock()
-			h.published = append(h.published, all...)
+			h.published = append(h.published, changed...)
 		}})
 		checks := check.New(check.Config{Log: log, Changed: func(string, check.Result) { h.registry.Refresh() },
 			Alias: func(string) service.Status {

@@ -23,7 +23,9 @@ type published struct {
 // replacement is a new record for a position in Snapshot.Members.
 type replacement struct {
 	at     int
+	failed bool // the status of the member
 	member *Member
+	build  func() *Member // in place of member, for one with many instances; always returns the same pointer
 }
 
 func publishedAs(snap *Snapshot) *published {
@@ -60,8 +62,17 @@ func (p *published) build() {
 	snap := *p.base
 	snap.Rev = p.rev
 	snap.Members = slices.Clone(snap.Members)
+	unbuilt := map[int]func() *Member{} // only the newest record of a position is built
 	for _, r := range p.replaced {
 		snap.Members[r.at] = r.member
+		if r.build != nil {
+			unbuilt[r.at] = r.build
+		}
+	}
+	for at, build := range unbuilt {
+		if snap.Members[at] == nil {
+			snap.Members[at] = build()
+		}
 	}
 	snap.nodes = merge(snap.Members, p.external)
 	p.built.Store(&snap)

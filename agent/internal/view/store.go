@@ -112,6 +112,15 @@ func (st *Store) Publish(members []*Member) *Snapshot {
 // nil deletes those of a member. The names need not be those of members yet. An instance without an
 // ID becomes Member.Own.
 func (st *Store) Register(services map[string][]service.Instance) {
+	lists := make(map[string]*Instances, len(services))
+	for name, sorted := range services {
+		lists[name] = NewInstances(sorted)
+	}
+	st.RegisterLists(lists)
+}
+
+// RegisterLists is Register for a caller that changes single instances.
+func (st *Store) RegisterLists(services map[string]*Instances) {
 	st.mu.Lock()
 	defer st.mu.Unlock()
 	if changed := st.catalog.register(services); changed {
@@ -138,11 +147,11 @@ func (st *Store) rejoin() {
 
 	// Renew the roster if its readers would notice the change, or if it has too many outdated members.
 	changesRoster := func(r replacement) bool {
-		if r.member.Status == StatusFailed { // the assessor reads its instances from the roster
+		if r.failed { // the assessor reads its instances from the roster
 			return true
 		}
 		hadServices := len(roster.Members[r.at].Registered) > 0
-		hasServices := len(r.member.Registered) > 0
+		hasServices := r.build != nil || len(r.member.Registered) > 0
 		return hadServices != hasServices
 	}
 	if st.deferred > maxDeferred || slices.ContainsFunc(replaced, changesRoster) {

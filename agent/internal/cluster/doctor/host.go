@@ -99,6 +99,10 @@ var irreplaceable = map[string]struct{ text, remedy string }{
 		"register them again, and check maintenance and drains with `" +
 			suggest.Command("gossip service ls") + "`",
 	},
+	"checks.log": {
+		"registrations or deregistrations from the last 30 s before the agent was killed may be lost",
+		"check the services with `" + suggest.Command("gossip service ls") + "`",
+	},
 	"queued-events.json": {"the events that waited for handlers at the last stop have not run", "send them again"},
 	"tag-changes.json": {"the tags that were changed at run time are lost", "set them again with `" +
 		suggest.Command("gossip tags") + "`"},

@@ -249,10 +249,25 @@ func (b *Bridge) Close() error {
 // After each update, the bridge pauses for a multiple of the time that the update took, and then
 // applies all changes since. So updates use at most a fixed share of one core. At 10,000 members,
 // an update takes a fraction of a millisecond, so the pause has no visible effect.
+//
+// An update builds a changed member again with all its instances. So while this host has many, the
+// pause also grows with their number, and a series of registrations shares few updates.
 const (
-	restFactor = 4
-	maxRest    = 50 * time.Millisecond
+	restFactor              = 4
+	instancesPerMillisecond = 50
+	maxRest                 = 50 * time.Millisecond
 )
+
+// restAfter returns the pause after an update. The caller must not hold applying.
+func (b *Bridge) restAfter(took time.Duration) time.Duration {
+	rest := restFactor * took
+	b.applying.Lock()
+	defer b.applying.Unlock()
+	if self, listed := b.follower.last.Member(b.follower.last.Local); listed {
+		rest = max(rest, time.Duration(len(self.Registered)/instancesPerMillisecond)*time.Millisecond)
+	}
+	return min(rest, maxRest)
+}
 
 // On many agents, the zone is seldom used. After unusedTime without a query, changes are collected
 // for unusedDelay, or until the next query, which waits for them.
@@ -299,7 +314,7 @@ func (b *Bridge) follow(newer sites.Changes) {
 		// Rest in proportion to the time that the update took, which limits its share of a core.
 		start := time.Now()
 		newer = b.update()
-		rest := min(restFactor*time.Since(start), maxRest)
+		rest := b.restAfter(time.Since(start))
 		if rest <= 0 {
 			continue
 		}

@@ -237,6 +237,41 @@ func TestSerial(t *testing.T) {
 	})
 }
 
+// On a host with many instances, a series of registrations shares its updates of the zone.
+func TestManyRegistrationsShareUpdates(t *testing.T) {
+	t.Parallel()
+	for resident, want := range map[int]uint32{5: 40, 1000: 3} {
+		synctest.Test(t, func(t *testing.T) {
+			store := view.NewStore("a")
+			self := member("a", "10.0.0.1", view.StatusAlive)
+			self.DelegateMax = view.GossipVersion
+			store.Publish([]*view.Member{self})
+			var own *view.Instances
+			register := func(n int) {
+				own = own.With(service.Instance{ID: fmt.Sprint(n), Name: "web", Port: uint16(1 + n), Weight: 1, Status: service.Passing})
+				store.RegisterLists(map[string]*view.Instances{"a": own})
+			}
+			for n := range resident {
+				register(n)
+			}
+
+			b := newBridge(t, store, nil)
+			defer b.cancel()
+			go b.follow(b.update())
+			before := b.zone.Load().Serial()
+			for n := range 40 {
+				register(resident + n)
+				time.Sleep(900 * time.Microsecond)
+			}
+			time.Sleep(maxRest)
+			synctest.Wait()
+			if updates := b.zone.Load().Serial() - before; updates != want || b.follower.last.Rev != store.Load().Rev {
+				t.Errorf("beside %d instances: %d updates up to revision %d, want %d", resident, updates, b.follower.last.Rev, want)
+			}
+		})
+	}
+}
+
 // TestMistakesAreLoggedOnce: an invalid tag is logged once, not with each change of the member. If
 // it was corrected and returns, it is logged again.
 func TestMistakesAreLoggedOnce(t *testing.T) {

@@ -88,8 +88,13 @@ func (session) Coordinate(string) (api.CoordinateResponse, error) {
 func newFixture(t testing.TB) *fixture {
 	f := &fixture{t: t, view: view.NewStore("n1"), members: map[string]*view.Member{}}
 	f.synced(true)
-	services := registry.New(registry.Config{Publish: func(list []service.Instance) {
-		f.view.Register(map[string][]service.Instance{"n1": list})
+	var own *view.Instances
+	services := registry.New(registry.Config{Publish: func(changed []service.Instance, removed []string) {
+		for _, id := range removed {
+			own = own.With(service.Instance{ID: id})
+		}
+		own = own.With(changed...)
+		f.view.RegisterLists(map[string]*view.Instances{"n1": own})
 	}, Log: hclog.NewNullLogger()})
 	checks := check.New(check.Config{Log: hclog.NewNullLogger(), Changed: func(string, check.Result) { services.Refresh() }})
 	t.Cleanup(func() { _ = checks.Stop(context.Background()) })

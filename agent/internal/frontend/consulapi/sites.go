@@ -67,7 +67,7 @@ func (q *query) canAnswer(name string) error {
 // markStale adds the headers of an answer from the last copy of a site. A client that asks for
 // consistency, or for a younger copy, gets an error instead.
 func (q *query) markStale(a *answer) error {
-	c := q.view.Load().Confidence
+	c := q.view.Roster().Confidence
 	if q.site == "" || !c.Isolated {
 		return nil
 	}

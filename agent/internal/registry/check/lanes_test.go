@@ -3,6 +3,8 @@ package check
 import (
 	"context"
 	"fmt"
+	"maps"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -66,7 +68,7 @@ func TestWorkingScriptsStayOnTime(t *testing.T) {
 					t.Errorf("a script that takes %v: run %d came after %v, with an interval of 5s", takes, i, pause)
 				}
 			}
-			r.Set(nil)
+			r.Set(nil, slices.Collect(maps.Keys(r.Results()))...)
 			time.Sleep(takes)
 		})
 	}

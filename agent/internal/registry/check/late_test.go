@@ -3,6 +3,8 @@ package check
 import (
 	"context"
 	"fmt"
+	"maps"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -220,7 +222,7 @@ func TestOpenRequestsAreLimitedAndEnd(t *testing.T) {
 
 		s.hangs.Store(true)
 		time.Sleep(time.Minute)
-		r.Set(nil)
+		r.Set(nil, slices.Collect(maps.Keys(r.Results()))...)
 		synctest.Wait()
 		if open := s.open.Load(); open > 0 || len(r.open) > 0 {
 			t.Errorf("%d requests of removed checks are open, with %d places", open, len(r.open))

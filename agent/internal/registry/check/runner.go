@@ -155,31 +155,31 @@ func New(cfg Config) *Runner {
 	return r
 }
 
-// Set replaces all checks. The definitions must be complete and valid, with unique IDs. A check
-// whose definition has not changed is not disturbed. A changed check of the same type keeps its
-// status until its next result, which comes within a second.
-func (r *Runner) Set(checks []definition.Check) {
+// Set adds or replaces checks, and removes those with the IDs in removed. The definitions must be
+// complete and valid, with unique IDs. A check whose definition has not changed is not disturbed. A
+// changed check of the same type keeps its status until its next result, which comes within a second.
+func (r *Runner) Set(checks []definition.Check, removed ...string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.stopped {
 		return
 	}
 
-	old := r.checks
-	r.checks = make(map[string]*check, len(checks))
+	for _, id := range removed {
+		if c := r.checks[id]; c != nil {
+			c.end()
+			delete(r.checks, id)
+		}
+	}
 	for _, def := range checks {
-		was := old[def.ID]
+		was := r.checks[def.ID]
 		if was != nil && reflect.DeepEqual(was.def, def) {
-			r.checks[def.ID] = was
-			delete(old, def.ID)
 			continue
 		}
 		r.add(def, was)
-	}
-
-	// The checks that remain in old were removed or replaced.
-	for _, c := range old {
-		c.end()
+		if was != nil {
+			was.end()
+		}
 	}
 	r.wake()
 }
@@ -541,6 +541,17 @@ func (r *Runner) report(c *check) {
 	}
 	r.reporting = true
 	r.running.Go(r.reportQueued)
+}
+
+// Unreported returns the IDs of the checks that wait for their call of Config.Changed.
+func (r *Runner) Unreported() []string {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	ids := make([]string, len(r.changed))
+	for i, c := range r.changed {
+		ids[i] = c.def.ID
+	}
+	return ids
 }
 
 // reportQueued calls Config.Changed for each queued check, until the queue is empty or the runner

@@ -146,11 +146,11 @@ func TestSet(t *testing.T) {
 		if got := r.Results()["b"]; got.Status != service.Passing {
 			t.Errorf("got %+v, want passing", got)
 		}
-		r.Set([]definition.Check{changed})
+		r.Set(nil, "a")
 		if got := r.Results(); len(got) != 1 {
 			t.Errorf("got %v, want b alone", got)
 		}
-		r.Set(nil)
+		r.Set(nil, "b")
 		runs = len(r.runs("b"))
 		time.Sleep(24 * time.Hour)
 		if got := len(r.runs("b")); got != runs {
@@ -300,7 +300,7 @@ func TestChangedMayCallRunner(t *testing.T) {
 		r = New(Config{Log: hclog.NewNullLogger(), Changed: func(string, Result) {
 			calls++
 			r.Results()
-			r.Set(nil)
+			r.Set(nil, "a")
 		}})
 		r.probe = func(context.Context, definition.Check) outcome { return outcome{service.Passing, ""} }
 		r.Set([]definition.Check{tcp("a", time.Second)})
