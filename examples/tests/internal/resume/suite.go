@@ -15,7 +15,7 @@ import (
 // Suite is the code of one package. Its tests are compiled together, but each executes only
 // the declarations that it can reach. So the repair of one test need not repeat the others.
 //
-// Declarations are matched by name, without types. That can only add some that a test does not use.
+// Methods are matched by name, without types. That can only add some that a test does not use.
 type Suite struct {
 	Tests  []string
 	folder string
@@ -57,7 +57,8 @@ func (t *Tree) Suite(folder string, tags []string) (*Suite, error) {
 }
 
 func (s *Suite) addFile(name, source string) error {
-	file, err := parser.ParseFile(token.NewFileSet(), name, source, parser.ParseComments|parser.SkipObjectResolution)
+	positions := token.NewFileSet()
+	file, err := parser.ParseFile(positions, name, source, parser.ParseComments|parser.SkipObjectResolution)
 	if err != nil {
 		return err
 	}
@@ -79,11 +80,16 @@ func (s *Suite) addFile(name, source string) error {
 		}
 	}
 
+	local := localsOf(positions, file)
 	for _, node := range file.Decls {
-		d := &declaration{text: header + text(node.Pos(), node.End()), uses: identifiers(node)}
+		d := &declaration{text: header + text(node.Pos(), node.End()), uses: local.uses(node)}
 		switch node := node.(type) {
 		case *ast.FuncDecl:
-			s.addFunction(d, node)
+			if node.Recv == nil {
+				s.addFunction(d, node)
+			} else {
+				s.addMethod(d, node)
+			}
 		case *ast.GenDecl:
 			s.addGroup(d, node)
 		}
@@ -98,16 +104,21 @@ func (s *Suite) addFunction(d *declaration, f *ast.FuncDecl) {
 	s.declare(name, d)
 
 	switch {
-	case f.Recv != nil && f.Name.IsExported():
-		// Another package can call the method through an interface, as fmt calls String.
-		for _, receiver := range identifiers(f.Recv.List[0].Type) {
-			s.declare(receiver, d)
-		}
-	case f.Recv != nil:
 	case name == "init" || name == "TestMain":
 		s.always = append(s.always, d)
 	case strings.HasPrefix(name, "Test") || strings.HasPrefix(name, "Fuzz") || strings.HasPrefix(name, "Example"):
 		s.Tests = append(s.Tests, name)
+	}
+}
+
+func (s *Suite) addMethod(d *declaration, f *ast.FuncDecl) {
+	if !f.Name.IsExported() {
+		s.declare(method(f.Name.Name), d)
+		return
+	}
+	// Another package can call it through an interface, as fmt calls String. So it goes with its type.
+	for _, receiver := range (locals{}).uses(f.Recv.List[0].Type) {
+		s.declare(receiver, d)
 	}
 }
 
@@ -139,15 +150,6 @@ func callsAtStart(node ast.Node) (calls bool) {
 	return calls
 }
 
-func identifiers(node ast.Node) (names []string) {
-	for n := range ast.Preorder(node) {
-		if identifier, ok := n.(*ast.Ident); ok && identifier.Name != "_" {
-			names = append(names, identifier.Name)
-		}
-	}
-	return names
-}
-
 // reach returns some declarations, and all that they use, directly or not.
 func (s *Suite) reach(start []*declaration) map[*declaration]bool {
 	reached := map[*declaration]bool{}
@@ -162,7 +164,7 @@ func (s *Suite) reach(start []*declaration) map[*declaration]bool {
 	return reached
 }
 
-// Uses reports whether a test can reach a declaration.
+// Uses reports whether a test can reach a function, type or value.
 func (s *Suite) Uses(test, name string) bool {
 	reached := s.reach(s.byName[test])
 	return slices.ContainsFunc(s.byName[name], func(d *declaration) bool { return reached[d] })

@@ -19,22 +19,25 @@ const (
 )
 
 type host struct{}
+type embeds struct{ inner }
 
 func (host) String() string { return "printed" }
 func (host) boot()          { _ = "boots" }
-func (host) unused()        { _ = "no caller" }
+func (host) other()         { _ = "no caller" }
 
 func init()               { _ = "at the start" }
 func TestMain(*testing.M) { _ = "around all" }
 func other(string)        { _ = "other step" }
 
-func TestOne(*testing.T)   { host{}.boot(); _ = second }
+func TestOne(*testing.T)   { host{}.boot(); table := max(second); _ = table; _ = embeds{} }
 func TestOther(*testing.T) { _ = table; _ = "other test" }
 `
 
+const moreSource = "package p\ntype inner struct{}\nfunc max(int) int { return 1 }"
+
 func suiteOf(t *testing.T, files map[string]string) *Suite {
 	t.Helper()
-	tree := &Tree{files: map[string]file{}}
+	tree := &Tree{files: map[string]file{"p/more_test.go": {content: moreSource}}}
 	for name, content := range files {
 		tree.files["p/"+name] = file{content: content}
 	}
@@ -63,11 +66,13 @@ func TestCodeOfATest(t *testing.T) {
 		{name: "a directive", old: "package p", new: "//go:debug panicnil=1\npackage p", changes: true},
 		{name: "a new file with init", file: "new.go", new: "package p\nfunc init() {}", changes: true},
 		{name: "an import for its effect", file: "new_test.go", new: "package p\nimport _ \"expvar\"", changes: true},
+		{name: "a function with a predeclared name", file: "more_test.go", new: strings.Replace(moreSource, "1", "2", 1), changes: true},
+		{name: "an embedded type", file: "more_test.go", new: strings.Replace(moreSource, "struct{}", "int", 1), changes: true},
 		{name: "a file that may be embedded", file: "page.hcl", changes: true},
 
 		{name: "another test", old: `"other test"`, new: `""`},
 		{name: "a step of another test", old: `"other step"`, new: `""`},
-		{name: "a table of another test", old: `"table"`, new: `""`},
+		{name: "a table with the name of its variable", old: `"table"`, new: `""`},
 		{name: "a method that it does not call", old: `"no caller"`, new: `""`},
 		{name: "a new test", file: "new_test.go", new: "package p\nfunc TestNew() {}"},
 		{name: "a file for another system", file: "p_plan9.go", new: "package p\nfunc init() {}"},
