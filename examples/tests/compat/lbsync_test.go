@@ -1,11 +1,12 @@
 package compat
 
 import (
+	"encoding/json"
 	"fmt"
-	"io"
 	"net"
 	"os"
 	"os/exec"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -36,23 +37,30 @@ func newBalancer(t *testing.T, agents *build, weights ...int) *balancer {
 // serve starts HAProxy and twemproxy with the present files.
 func (lb *balancer) serve() {
 	t := lb.t
-	ip, _, _ := strings.Cut(lb.http, ":")
 	must(t, exec.Command("mkfifo", lb.dir+"/restart").Run())
-	daemon(t, lb.dir, "env", "sh", "twemproxy", ip)
+	daemon(t, lb.dir, "env", "sh", "twemproxy", lb.ip())
 	daemon(t, lb.dir, "env", "haproxy", "-W", "-S", lb.dir+"/master.sock", "-f", "haproxy.cfg", "-f", "backend.cfg")
 	lb.awaitFile("admin.sock")
-	if _, err := os.Stat(lb.dir + "/pools.yml"); err == nil {
-		eventually(t, func() error {
-			stats, err := net.Dial("tcp", ip+":19008")
-			if err != nil {
-				return err
-			}
-			defer stats.Close()
-			_, err = io.Copy(io.Discard, stats)
-			return err
-		})
-	}
 }
+
+// adoptTwemproxy lets the running twemproxy stand for the one of a recording, which an upgrade does
+// not restart. The state knows that process by its start time.
+func (lb *balancer) adoptTwemproxy() {
+	const state = "state/target-twemproxy-kv.json"
+	var stats struct{ Timestamp, Uptime int64 }
+	eventually(lb.t, func() error {
+		conn, err := net.Dial("tcp", lb.ip()+":19008")
+		if err != nil {
+			return err
+		}
+		defer conn.Close()
+		return json.NewDecoder(conn).Decode(&stats)
+	})
+	started := fmt.Sprint("since@", stats.Timestamp-stats.Uptime)
+	write(lb.t, lb.dir, state, regexp.MustCompile(`since@\d+`).ReplaceAllString(read(lb.t, lb.dir, state), started))
+}
+
+func (lb *balancer) ip() string { return strings.TrimSuffix(lb.http, ":19004") }
 
 func (lb *balancer) awaitFile(name string) {
 	lb.t.Helper()

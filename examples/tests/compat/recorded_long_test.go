@@ -2,15 +2,23 @@
 
 package compat
 
-import "testing"
+import (
+	"os"
+	"syscall"
+	"testing"
+)
 
-// TestRecorded reads the data of the releases before the last, which it builds.
+// TestRecorded reads the recordings of all releases.
 func TestRecorded(t *testing.T) {
+	// Recordings have fixed addresses and directories, so two runs take turns.
+	lock, err := os.OpenFile(recordedTemp+"/gossip-compat.lock", os.O_RDONLY|os.O_CREATE, 0o644)
+	must(t, err)
+	t.Cleanup(func() { lock.Close() })
+	must(t, syscall.Flock(int(lock.Fd()), syscall.LOCK_EX))
+
 	var releases []*build
-	for _, number := range numbers[:len(numbers)-1] {
-		release, err := buildRelease(tree.src, number)
-		must(t, err)
-		releases = append(releases, release)
+	for _, number := range numbers {
+		releases = append(releases, &build{name: number})
 	}
 	runStored(t, releases...)
 }

@@ -215,6 +215,7 @@ func restore(t *testing.T, path string) leftover {
 		l.balancer = &balancer{t, saved.Dir, saved.HTTP, l.hosts}
 		if saved.Kind == "" {
 			l.balancer.serve()
+			l.balancer.adoptTwemproxy()
 		} else {
 			l.front = front{l.balancer, saved.Kind, saved.Listen}
 			l.front.serve()
