@@ -75,7 +75,6 @@ type Binding struct{ HostIP, HostPort string }
 type Network struct {
 	IPAddress, Gateway             string
 	GlobalIPv6Address, IPv6Gateway string
-	GwPriority                     int
 }
 
 // Descriptor names the manifest of an image for one platform.

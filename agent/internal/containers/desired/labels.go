@@ -95,6 +95,15 @@ func (c *Container) countingLabels() (own, ofImage labelsByPort) {
 			ofImage.add(l)
 		}
 	}
+
+	// A user who describes a port wants it, even if the image ignores it.
+	for port, all := range own {
+		for _, l := range all {
+			if l.value != "" {
+				delete(ofImage[port], "ignore")
+			}
+		}
+	}
 	return own, ofImage
 }
 
@@ -128,7 +137,8 @@ func (all labels) firstRange() (l label, found bool) {
 	return label{}, false
 }
 
-// Ignored names the settings that Registrator would use, but that have no effect here. It may be "".
+// Ignored names the settings that Registrator would use, but that have no effect here, and the labels of
+// the image that hide a port of the Offer. It may be "".
 func (c *Container) Ignored() string {
 	var variables, inherited, skipped []string
 	for _, name := range c.Config.Env {
@@ -153,6 +163,9 @@ func (c *Container) Ignored() string {
 	}
 	if len(skipped) > 0 {
 		notes = append(notes, "these labels have no effect: "+strings.Join(skipped, ", "))
+	}
+	if len(c.Offer.HiddenBy) > 0 {
+		notes = append(notes, "labels of the image hide ports: "+strings.Join(c.Offer.HiddenBy, ", "))
 	}
 	return strings.Join(notes, "; ")
 }

@@ -175,6 +175,22 @@ func TestIgnoredSettings(t *testing.T) {
 	}
 }
 
+func TestPortThatTheImageHidesIsExplained(t *testing.T) {
+	t.Parallel()
+	for own, want := range map[string]string{
+		"NAME=shop":               "labels of the image hide ports: SERVICE_90_IGNORE",
+		"NAME=shop;90_NAME=stats": "",
+		"NAME=shop;90_IGNORE=own": "",
+		"80_NAME=shop":            "",
+	} {
+		c := withImage(running("c", own, twoPorts), "90_IGNORE=1;99_IGNORE=1")
+		c.Offer = Read(c, member, nil)
+		if got := c.Ignored(); got != want {
+			t.Errorf("%s: got %q, want %q", own, got, want)
+		}
+	}
+}
+
 func TestRefusals(t *testing.T) {
 	t.Parallel()
 	var manyKeys strings.Builder
@@ -259,20 +275,24 @@ func TestLabelsOfTheImage(t *testing.T) {
 	t.Parallel()
 	const tcp = "80 shop :3000 tcp 3000 2s/10s"
 	for name, tt := range map[string]struct{ image, own, ports, want string }{
-		"a name":            {"NAME=db;80_NAME=db;CHECK_HTTP=/", "", onePort, "skipped: it has no label SERVICE_NAME of its own"},
-		"tags and meta":     {"NAME=db;TAGS=primary;80_TAGS=route=a;REGION=eu", "NAME=shop", onePort, tcp},
-		"what is refused":   {"CHECK_SCRIPT=true;80-90_NAME=db", "NAME=shop", onePort, tcp},
-		"IGNORE for all":    {"IGNORE=1", "NAME=shop", onePort, tcp},
-		"a check":           {"CHECK_HTTP=/up;80_CHECK_INTERVAL=5s", "NAME=shop", onePort, "80 shop :3000 http /up 5s/10s"},
-		"the user's, too":   {"CHECK_HTTP=/up", "NAME=shop;CHECK_HTTP=/up", onePort, "80 shop :3000 http /up 2s/10s"},
-		"the user's kind":   {"80_CHECK_HTTP=/up", "NAME=shop;CHECK_TCP=true", onePort, tcp},
-		"the user's path":   {"80_CHECK_HTTP=/up", "NAME=shop;CHECK_HTTP=/ok", onePort, "80 shop :3000 http /ok 2s/10s"},
-		"an emptied check":  {"CHECK_HTTP=/up", "NAME=shop;CHECK_HTTP=", onePort, tcp},
-		"an ignored port":   {"90_IGNORE=1", "NAME=shop", twoPorts, tcp},
-		"an unset variable": {"90_IGNORE=1", "NAME=shop;IGNORE=", twoPorts, tcp},
-		"the user wants it": {"90_IGNORE=1", "90_NAME=shop;90_IGNORE=", twoPorts, "90 shop :4000 tcp 4000 2s/10s"},
-		"a closed port":     {"90_CHECK_HTTP=/up", "NAME=shop", onePort, tcp},
-		"host networking":   {"22_CHECK_TCP=true", "NAME=shop;80_TAGS=", "host", "80 shop :80 tcp 80 2s/10s"},
+		"a name":             {"NAME=db;80_NAME=db;CHECK_HTTP=/", "", onePort, "skipped: it has no label SERVICE_NAME of its own"},
+		"tags and meta":      {"NAME=db;TAGS=primary;80_TAGS=route=a;REGION=eu", "NAME=shop", onePort, tcp},
+		"what is refused":    {"CHECK_SCRIPT=true;80-90_NAME=db", "NAME=shop", onePort, tcp},
+		"IGNORE for all":     {"IGNORE=1", "NAME=shop", onePort, tcp},
+		"a check":            {"CHECK_HTTP=/up;80_CHECK_INTERVAL=5s", "NAME=shop", onePort, "80 shop :3000 http /up 5s/10s"},
+		"the user's, too":    {"CHECK_HTTP=/up", "NAME=shop;CHECK_HTTP=/up", onePort, "80 shop :3000 http /up 2s/10s"},
+		"the user's kind":    {"80_CHECK_HTTP=/up", "NAME=shop;CHECK_TCP=true", onePort, tcp},
+		"the user's path":    {"80_CHECK_HTTP=/up", "NAME=shop;CHECK_HTTP=/ok", onePort, "80 shop :3000 http /ok 2s/10s"},
+		"an emptied check":   {"CHECK_HTTP=/up", "NAME=shop;CHECK_HTTP=", onePort, tcp},
+		"an ignored port":    {"90_IGNORE=1", "NAME=shop", twoPorts, tcp},
+		"an unset variable":  {"90_IGNORE=1", "NAME=shop;IGNORE=", twoPorts, tcp},
+		"the user wants it":  {"90_IGNORE=1", "90_NAME=shop;90_IGNORE=", twoPorts, "90 shop :4000 tcp 4000 2s/10s"},
+		"the user names it":  {"90_IGNORE=1", "90_NAME=stats", twoPorts, "90 stats :4000 tcp 4000 2s/10s"},
+		"the user tags it":   {"90_IGNORE=1", "NAME=shop;80_IGNORE=1;90_TAGS=a", twoPorts, `90 shop :4000 ["a"] tcp 4000 2s/10s`},
+		"an empty label":     {"90_IGNORE=1", "NAME=shop;90_TAGS=", twoPorts, tcp},
+		"the user hides all": {"90_IGNORE=1", "90_NAME=stats;IGNORE=1", twoPorts, "skipped: it has the label SERVICE_IGNORE"},
+		"a closed port":      {"90_CHECK_HTTP=/up", "NAME=shop", onePort, tcp},
+		"host networking":    {"22_CHECK_TCP=true", "NAME=shop;80_TAGS=", "host", "80 shop :80 tcp 80 2s/10s"},
 	} {
 		c := withImage(running("c", tt.own, tt.ports), tt.image)
 		if got := describe(t, Read(c, member, nil)); got != tt.want {

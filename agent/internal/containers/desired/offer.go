@@ -23,7 +23,8 @@ const maxInstances = 256
 // Offer is what the labels of a container ask for.
 type Offer struct {
 	Instances []Instance
-	Skipped   string // why there are none
+	Skipped   string   // why there are none
+	HiddenBy  []string // the labels of the image that keep a port from its instance
 }
 
 // Values of Offer.Skipped.
@@ -43,6 +44,7 @@ type reading struct {
 	imageWaits bool
 	// instances counts the published ports that get an instance, and sharingName those that take SERVICE_NAME.
 	instances, sharingName int
+	hiddenBy               []string
 }
 
 // Read returns the instances that an inspected container asks for. member is the address of the agent.
@@ -56,10 +58,10 @@ func Read(c *Container, member netip.Addr, registered map[string]Registration) O
 	wanted, skipped := r.wantedPorts()
 	ports := slices.Sorted(maps.Keys(wanted))
 	if len(ports) == 0 {
-		return Offer{Skipped: skipped}
+		return Offer{Skipped: skipped, HiddenBy: r.hiddenBy}
 	}
 
-	var offer Offer
+	offer := Offer{HiddenBy: r.hiddenBy}
 	if len(ports) > maxInstances {
 		reason := fmt.Sprintf("the labels ask for %d instances, and a container can have %d; name single ports, as in %s%s_NAME",
 			len(ports), maxInstances, labelPrefix, ports[0])
@@ -102,6 +104,9 @@ func (r *reading) wantedPorts() (wanted map[string]labels, skipped string) {
 			// The port does not ask for an instance.
 		case all["ignore"].value != "":
 			skipped = "it has the label " + all["ignore"].name
+			if r.inherits(all["ignore"].name) {
+				r.hiddenBy = append(r.hiddenBy, all["ignore"].name)
+			}
 		default:
 			wanted[port] = all
 			r.count(port, all)

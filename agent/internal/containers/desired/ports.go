@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"maps"
 	"net/netip"
 	"slices"
 	"strconv"
@@ -143,20 +142,20 @@ func (c *Container) behindProxy(host netip.Addr, port string) netip.AddrPort {
 	return netip.AddrPortFrom(addr, number)
 }
 
-// gatewayNetwork returns the network into which Docker forwards the published ports, or the zero value. Of
-// those with a gateway, Docker prefers the highest priority, then one with IPv6, and then the first name.
-func (c *Container) gatewayNetwork() (best Network) {
-	for _, name := range slices.Sorted(maps.Keys(c.NetworkSettings.Networks)) {
-		n := c.NetworkSettings.Networks[name]
+// gatewayNetwork returns the network into which Docker forwards the published ports, if only one has a gateway.
+// Otherwise it returns the zero value: Docker does not name its choice, which depends on its version and on the
+// kinds of the networks, and a wrong guess would take the traffic from a working container.
+func (c *Container) gatewayNetwork() (only Network) {
+	for _, n := range c.NetworkSettings.Networks {
 		if n.Gateway == "" && n.IPv6Gateway == "" {
 			continue
 		}
-		addsIPv6 := n.GwPriority == best.GwPriority && n.IPv6Gateway != "" && best.IPv6Gateway == ""
-		if best == (Network{}) || n.GwPriority > best.GwPriority || addsIPv6 {
-			best = n
+		if only != (Network{}) {
+			return Network{}
 		}
+		only = n
 	}
-	return best
+	return only
 }
 
 // hasFixedPort reports whether the user has chosen the host's port, and not Docker.

@@ -40,10 +40,11 @@ func TestBindings(t *testing.T) {
 func TestTCPCheckBypassesTheProxy(t *testing.T) {
 	t.Parallel()
 	const (
-		bridge   = `"bridge": {"IPAddress": "172.17.0.2", "Gateway": "172.17.0.1"}`
-		dual     = `"dual": {"IPAddress": "172.18.0.2", "Gateway": "172.18.0.1", "GlobalIPv6Address": "fd01::2", "IPv6Gateway": "fd01::1"}`
-		internal = `"back": {"IPAddress": "172.19.0.2"}`
-		first    = `"z": {"IPAddress": "172.20.0.2", "Gateway": "172.20.0.1", "GwPriority": 1}`
+		bridge      = `"bridge": {"IPAddress": "172.17.0.2", "Gateway": "172.17.0.1"}`
+		dual        = `"dual": {"IPAddress": "172.18.0.2", "Gateway": "172.18.0.1", "GlobalIPv6Address": "fd01::2", "IPv6Gateway": "fd01::1"}`
+		internal    = `"back": {"IPAddress": "172.19.0.2"}`
+		oldInternal = `"back": {"IPAddress": "172.19.0.2", "Gateway": "172.19.0.1"}`
+		first       = `"z": {"IPAddress": "172.20.0.2", "Gateway": "172.20.0.1", "GwPriority": 1}`
 	)
 	loopback := netip.MustParseAddr("127.0.0.1")
 	for name, tt := range map[string]struct {
@@ -51,11 +52,14 @@ func TestTCPCheckBypassesTheProxy(t *testing.T) {
 		labels, ports, networks, want string
 	}{
 		"IPv6":                  {member6, "", onePort, bridge, "tcp 172.17.0.2:80"},
-		"IPv6 in the container": {member6, "", onePort, bridge + "," + dual, "tcp [fd01::2]:80"},
+		"IPv6 in the container": {member6, "", onePort, dual, "tcp [fd01::2]:80"},
 		"a loopback port":       {member, "", "80/tcp=127.0.0.1:3000", dual, "tcp 172.18.0.2:80"},
 		"a member on loopback":  {loopback, "", onePort, bridge, "tcp 172.17.0.2:80"},
 		"an internal network":   {member6, "", onePort, internal + "," + bridge, "tcp 172.17.0.2:80"},
-		"a preferred network":   {member6, "", onePort, dual + "," + first, "tcp 172.20.0.2:80"},
+
+		// Each network with a gateway may be internal, or be one that the host cannot reach.
+		"an internal network with a gateway": {member, "", "80/tcp=127.0.0.1:3000", oldInternal + "," + bridge, "tcp 3000"},
+		"a preferred network":                {member6, "", onePort, dual + "," + first, "tcp 3006"},
 
 		"IPv4":            {member, "", onePort, bridge, "tcp 3000"},
 		"host networking": {member6, "", "host", `"host": {}`, "tcp 80"},
