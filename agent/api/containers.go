@@ -12,8 +12,12 @@ type ContainersReportRequest struct {
 	States []ContainerState
 	// Failure is what the watcher cannot do at present, or "". With nil, the last one stays.
 	Failure *string `codec:",omitempty"`
-	// Off means that the watcher was turned off, so the agent no longer expects reports.
+	// Off means that the watcher was turned off, so the agent no longer expects reports, and forgets all
+	// former instances.
 	Off bool `codec:",omitempty"`
+	// Remember adds or replaces former instances, and Forget deletes those with these IDs.
+	Remember []FormerInstance `codec:",omitempty"`
+	Forget   []string         `codec:",omitempty"`
 }
 
 // ContainerState is the state of the container of one instance.
@@ -33,6 +37,15 @@ type ContainersReportResponse struct {
 	Configured []string `json:"configured,omitempty"`
 	// Others are the instances that another program than the watcher has registered.
 	Others []ServiceEndpoint `json:"others,omitempty"`
+	// Former are the instances that the agent remembers for the watcher, the oldest first.
+	Former []FormerInstance `json:"former,omitempty"`
+}
+
+// FormerInstance is a deregistered instance of a container, whose rules for labels pass on to the next one.
+type FormerInstance struct {
+	ID      string `json:"id"`
+	Service string `json:"service"`
+	Notes   string `json:"notes"` // of its check "container"
 }
 
 // ServiceEndpoint is where an instance of a service listens.

@@ -97,7 +97,7 @@ func examineKeptRules(snap *view.Snapshot) []api.Finding {
 	}
 
 	text := "the label rules of gossip 0.11.0 still apply to " + phrase.Some(places) +
-		"; on a new host, or after its removal, such a container gets another name or is refused"
+		"; on a new host, such a container gets another name or is refused"
 	return []api.Finding{containersWarning(codes.ContainersOldLabels, text, remedy)}
 }
 

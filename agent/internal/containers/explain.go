@@ -3,12 +3,14 @@ package containers
 import (
 	"cmp"
 	"context"
+	"errors"
 	"net/netip"
 	"slices"
 	"strings"
 	"sync"
 	"time"
 
+	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/client"
 	"github.com/gossip/gossip/agent/internal/containers/desired"
 	"github.com/gossip/gossip/agent/internal/registry/definition"
@@ -46,6 +48,14 @@ func Explain(ctx context.Context, agent *client.Client, dial docker.Dial) ([]Row
 		return nil, err
 	}
 	host := hostOf(services, time.Now())
+
+	// A token that may only read gets no former instances. They matter only until the watcher has registered a container.
+	resp, err := agent.ContainersReport(ctx, api.ContainersReportRequest{})
+	if _, refused := errors.AsType[*client.RemoteError](err); err != nil && !refused {
+		return nil, err
+	}
+	host.Former = resp.Former
+
 	v, err := inspectAll(ctx, dial, member, host)
 	if err != nil {
 		return nil, err

@@ -183,7 +183,7 @@ func (v *inventory) noteInspection(id string, c *desired.Container, err error, m
 			// If the clock was set back, a signal to the last process would count for this one.
 			maps.DeleteFunc(c.Signals, func(_ int, sent time.Time) bool { return sent.After(time.Now()) })
 		}
-		c.Offer = desired.Read(c, member, host.Registered)
+		c.Offer = desired.Read(c, member, host.Known())
 		v.containers[id] = c
 	}
 }

@@ -3,14 +3,11 @@ package containers
 import (
 	"fmt"
 	"math/rand/v2"
-	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/gossip/gossip/agent/agenttest"
-	"github.com/gossip/gossip/agent/api"
-	"github.com/gossip/gossip/agent/internal/system/codes"
 )
 
 // variants are settings of a container, each with its instances on a new host. They differ in ways that an
@@ -117,41 +114,4 @@ func (h *host) disturb(random *rand.Rand) {
 	case 2, 3, 4:
 		h.awaitRequests("events", 2)
 	}
-}
-
-func TestUpgradeKeepsNameAndRoute(t *testing.T) {
-	t.Parallel()
-	settings := []string{"NAME=shop", "TAGS=route=a", "90/tcp", "90_NAME=admin"}
-	h := newHost(t, nil)
-	h.stopWatcher()
-	c := h.run("shop", settings...)
-	for port, name := range map[int]string{80: "shop-80", 90: "admin"} {
-		// 0.11.0 has registered these. Their process has ended, as after a reboot.
-		text := fmt.Appendf(nil, `{"id": "docker:shop:%d", "name": %q, "port": 1, "tags": ["route=a"],
-			"meta": {"gossip-process": "1:1:boot"}, "check": {"id": "container:docker:shop:%[1]d", "ttl": "1m"}}`, port, name)
-		_, err := h.client.ServiceRegister(t.Context(), api.ServiceRegisterRequest{Definition: text})
-		h.must(err)
-	}
-
-	const kept = "80 shop-80 [route=a] passing, 90 admin [route=a] passing"
-	h.startWatcher()
-	h.awaitInstances("shop", kept)
-	h.awaitWarning(codes.ContainersOldLabels, "*docker:shop:80 on web-1*SERVICE_80_NAME=shop-80*SERVICE_80_TAGS*")
-	rows, err := Explain(t.Context(), h.client, h.dial)
-	if err != nil || !slices.ContainsFunc(rows, func(r Row) bool { return strings.Contains(r.Reason, "SERVICE_90_TAGS") }) {
-		t.Errorf("got %+v, %v", rows, err)
-	}
-
-	c = h.recreate(c, func() {
-		h.await("*has not started)")
-		h.stopWatcher()
-		h.stopAgent()
-		h.startAgent()
-		h.startWatcher()
-	}, settings...)
-	h.awaitInstances("shop", kept)
-
-	h.recreate(c, func() {}, "80_NAME=shop-80", "80_TAGS=route=a", "90/tcp", "90_NAME=admin")
-	h.awaitInstances("shop", "80 shop-80 [route=a] passing, 90 admin [] passing")
-	h.awaitWarning(codes.ContainersOldLabels, "")
 }

@@ -105,7 +105,7 @@ func (r *registrar) load(ctx context.Context) error {
 		return err
 	}
 	r.host = hostOf(services, r.host.Since)
-	return nil
+	return r.report(ctx, api.ContainersReportRequest{}) // only its answer has the former instances
 }
 
 // reload is load, and makes apply repeat each registration that the agent has lost or rejected.
@@ -147,6 +147,12 @@ func (r *registrar) sendChanges(ctx context.Context, targets map[string]desired.
 		}
 	}
 
+	if complete {
+		if err := r.changeFormer(ctx, r.host.ToRemember(targets), nil); err != nil {
+			return false, err
+		}
+	}
+
 	var ids []string
 	for id := range r.host.Registered {
 		if _, wanted := targets[id]; !wanted && complete {
@@ -172,7 +178,21 @@ func (r *registrar) sendChanges(ctx context.Context, targets map[string]desired.
 			return false, err
 		}
 	}
-	return false, nil
+	return false, r.changeFormer(ctx, nil, r.host.ToForget(targets))
+}
+
+// changeFormer changes the former instances. An agent with a full disk returns an error, although the change
+// is in effect. It warns of that itself, and the registrations must go on.
+func (r *registrar) changeFormer(ctx context.Context, remember []api.FormerInstance, forget []string) error {
+	if len(remember)+len(forget) == 0 {
+		return nil
+	}
+	err := r.report(ctx, api.ContainersReportRequest{Remember: remember, Forget: forget})
+	if !concernsRequest(err) {
+		return err
+	}
+	r.log.Warn("the agent reports an error for former instances", "err", err)
+	return r.report(ctx, api.ContainersReportRequest{})
 }
 
 // smallContainersFirst sorts the IDs of instances so that none waits for a container with more of them.
@@ -245,6 +265,7 @@ func (r *registrar) report(ctx context.Context, req api.ContainersReportRequest)
 	}
 	r.host.Configured = resp.Configured
 	r.host.Others = resp.Others
+	r.host.Former = resp.Former
 	for _, s := range req.States {
 		r.reported[s.ID] = s
 	}

@@ -1,8 +1,8 @@
 // Package containers publishes the containers of this host by their labels. The watcher runs beside the
 // agent, in its own process, because only it may use Docker. Package desired has the rules.
 //
-// The registrations of the agent are the watcher's only lasting state. If the watcher or Docker fails,
-// they stay as they are, and the agent itself still notices the end of a container's process.
+// The agent has all lasting state of the watcher. If the watcher or Docker fails, the registrations
+// stay as they are, and the agent itself still notices the end of a container's process.
 package containers
 
 import (

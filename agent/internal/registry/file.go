@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"sync"
 
+	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/registry/definition"
 	"github.com/gossip/gossip/agent/internal/system/atomicfile"
 	"github.com/gossip/gossip/agent/service"
@@ -38,6 +39,7 @@ type saved struct {
 	Checks   map[string]definition.Check   `json:"checks,omitempty"`   // of the node, by ID
 	States   map[string]state              `json:"states,omitempty"`   // by service; "" is the node
 	Reports  map[string]report             `json:"reports,omitempty"`  // by ttl check
+	Former   []api.FormerInstance          `json:"former,omitempty"`   // of containers
 	// Results is true if the file of results is kept up to date. Files of version 0.2.0 lack the
 	// field, and a file of results beside them is outdated.
 	Results bool `json:"results,omitempty"`
@@ -120,6 +122,7 @@ func (r *Registry) load() {
 	maps.Copy(r.runtimeChecks, s.Checks)
 	maps.Copy(r.states, s.States)
 	maps.Copy(r.files.reports, s.Reports)
+	r.former = s.Former
 
 	if s.Results {
 		previous, _ := read[savedResults](&r.files.results, "checks start without results")
@@ -231,10 +234,11 @@ func (r *Registry) save() error {
 		Checks:   current.runtimeChecks,
 		States:   current.states,
 		Reports:  reports,
+		Former:   current.former,
 		Results:  true,
 		Journal:  journalID,
 	}
-	empty := len(current.configured)+len(current.registered)+len(current.states)+len(checks) == 0
+	empty := len(current.configured)+len(current.registered)+len(current.states)+len(current.former)+len(checks) == 0
 	err := write(&r.files.services, content, empty)
 	if err != nil {
 		// It is unknown when the file gets the changed reports, so they must not count as saved.

@@ -16,6 +16,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/registry/check"
 	"github.com/gossip/gossip/agent/internal/registry/definition"
 	"github.com/gossip/gossip/agent/internal/system/atomicfile"
@@ -122,6 +123,7 @@ type settings struct {
 	registered    map[string]definition.Service // at run time, by ID
 	runtimeChecks map[string]definition.Check   // of the node, registered at run time, by ID
 	states        map[string]state
+	former        []api.FormerInstance // of containers, the oldest first
 }
 
 func (s settings) clone() settings {
@@ -131,6 +133,7 @@ func (s settings) clone() settings {
 		registered:    maps.Clone(s.registered),
 		runtimeChecks: maps.Clone(s.runtimeChecks),
 		states:        maps.Clone(s.states),
+		former:        s.former,
 	}
 }
 

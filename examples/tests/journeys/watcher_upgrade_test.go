@@ -32,7 +32,7 @@ END
 printf 'FROM ports\nLABEL SERVICE_CHECK_HTTP=/missing' | docker build -q -t sick -`
 
 // TestLabelsThroughUpgrade takes containers that serve under the last release through the upgrade, a
-// replacement and a reboot. They must keep their names and routes.
+// replacement, scaling, a removal and a reboot. They must keep their names and routes.
 func TestLabelsThroughUpgrade(t *testing.T) {
 	runJourney(t, (*cluster).labelsThroughUpgrade, lastVersion(t))
 }
@@ -72,14 +72,26 @@ func (c *cluster) labelsThroughUpgrade() {
 	c.await(edge, "curl -fsS http://127.0.0.1:8500/v1/health/service/{udp-8080,two-8080,two-9090}?passing | grep -o '\"run\":\"2\"' | wc -l", "3")
 	c.await(edge, routes, answers)
 
+	// A new replica follows the rules of the first, and serves without it.
+	c.run(web1, "RUN=2 docker compose up -d --scale udp=2")
+	c.await(edge, instances, "udp-8080 passing,udp-8080 passing]")
+	c.run(web1, "docker rm -f old-udp-1")
+	c.await(edge, instances, "[sick passing,"+served)
+	c.await(edge, routes, answers)
+
 	// The check of the image counts from the next start.
 	c.machine("reboot", web1)
 	c.await(edge, instances, "[sick critical,"+served)
 	c.await(edge, routes, answers)
 
-	// These containers are new, as on a new host.
+	// The rules outlive the containers, the agent and the watcher.
 	c.run(web1, "docker compose down")
 	c.await(edge, instances, "[]")
-	c.run(web1, "docker compose up -d")
+	c.run(web1, "sudo systemctl restart gossip gossip-containers && docker compose up -d")
+	c.await(edge, instances, "[sick critical,"+served)
+	c.await(edge, routes, answers)
+
+	// Now the containers are new, as on a new host.
+	c.run(web1, "sudo gossip containers off && sudo gossip containers on")
 	c.await(edge, instances, "[sick critical,two-8080 critical,two-9090 critical,udp passing]")
 }

@@ -36,8 +36,9 @@ const (
 // reading is one run of Read.
 type reading struct {
 	*Container
-	member     netip.Addr
-	registered map[string]Registration
+	member    netip.Addr
+	known     map[string]Registration   // by ID
+	relatives map[string][]Registration // those of the container's family, by port
 
 	published map[string]bool // such as "8080/tcp"
 	// imageWaits means that the image has labels that count only from the next start.
@@ -48,13 +49,13 @@ type reading struct {
 }
 
 // Read returns the instances that an inspected container asks for. member is the address of the agent.
-// registered has the instances on the agent by ID, which matter only after an upgrade: see upgrade.go.
-func Read(c *Container, member netip.Addr, registered map[string]Registration) Offer {
+// known is from Host.Known, and matters only after an upgrade: see upgrade.go.
+func Read(c *Container, member netip.Addr, known map[string]Registration) Offer {
 	if c.Config.Labels["com.docker.compose.oneoff"] == "True" {
 		return Offer{Skipped: "it is from 'docker compose run'"}
 	}
 
-	r := &reading{Container: c, member: member, registered: registered}
+	r := &reading{Container: c, member: member, known: known, relatives: c.ofFamily(known)}
 	wanted, skipped := r.wantedPorts()
 	ports := slices.Sorted(maps.Keys(wanted))
 	if len(ports) == 0 {
@@ -138,7 +139,7 @@ func (r *reading) instance(port string, all labels) Instance {
 		ID:   definition.ContainerID(r.ShortName(), port),
 		Meta: map[string]string{definition.ProcessMeta: r.Process},
 	}
-	i.Kept = r.keptRules(r.registered[i.ID], port, all)
+	i.Kept = r.keptRules(port, all)
 
 	i.Name = all["name"].value
 	sharesName := all["name"].port == "" && r.published[port+"/tcp"] && r.sharingName > 1

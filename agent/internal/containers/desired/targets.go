@@ -13,6 +13,8 @@ import (
 type Host struct {
 	// Registered has the instances that the watcher owns on the agent, by ID.
 	Registered map[string]Registration
+	// Former are deregistered instances that keep rules of an earlier version: see upgrade.go.
+	Former []api.FormerInstance
 	// Configured has the names of the services in the agent's files. These win over labels, or a
 	// container that 'service init' has published would get two instances.
 	Configured []string

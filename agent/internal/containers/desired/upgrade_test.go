@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/registry/definition"
 	"github.com/gossip/gossip/agent/service"
 )
@@ -41,6 +42,35 @@ func outline(i Instance) string {
 		words = append(words, "keeps", kept)
 	}
 	return strings.Join(words, " ")
+}
+
+func TestRulesPassOnOnlyWithinTheFamily(t *testing.T) {
+	t.Parallel()
+	const (
+		compose = ";com.docker.compose.project=p;com.docker.compose.service=web"
+		hidden  = "NAME=shop;90_IGNORE=1"
+	)
+	for name, tt := range map[string]struct{ formerID, container, labels, want string }{
+		"the same name":          {"docker:unit:80", "unit", hidden, "shop-80 keeps suffix"},
+		"a replica":              {"docker:p-web-1:80", "p-web-12", hidden + compose, "shop-80 keeps suffix"},
+		"Compose 1":              {"docker:p_web_1:80", "p_web_2", hidden + compose, "shop-80 keeps suffix"},
+		"a temporary name":       {"docker:unit:80", "0123456789ab_unit", hidden + compose, "shop-80 keeps suffix"},
+		"numbers by hand":        {"docker:p-web-1:80", "p-web-2", hidden, "shop"},
+		"another service":        {"docker:p-web-2-1:80", "p-web-2", hidden + compose, "shop"},
+		"another name":           {"docker:unit:80", "unit", "NAME=store;90_IGNORE=1", "store"},
+		"the route of its port":  {"docker:unit:80", "unit", "NAME=shop;TAGS=route=a", "shop-80 route=a keeps route | shop-90 refused"},
+		"its name on a new port": {"docker:unit:80", "unit", "80_NAME=admin;90_NAME=shop-80;TAGS=route=a", "admin refused | shop-80 refused"},
+	} {
+		notes := definition.KeptRules{Suffix: true, Route: true}.Notes()
+		h := Host{Former: []api.FormerInstance{{ID: tt.formerID, Service: "shop-80", Notes: notes}}}
+		var got []string
+		for _, i := range Read(running(tt.container, tt.labels, twoPorts), member, h.Known()).Instances {
+			got = append(got, outline(i))
+		}
+		if strings.Join(got, " | ") != tt.want {
+			t.Errorf("%s:\n got %s\nwant %s", name, strings.Join(got, " | "), tt.want)
+		}
+	}
 }
 
 func TestUpgradeTakesNothingAway(t *testing.T) {

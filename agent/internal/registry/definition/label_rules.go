@@ -10,7 +10,7 @@ const labelRulesNote = "label rules 2"
 
 // KeptRules are the rules of gossip 0.11.0 for labels that still apply to the instance of a container,
 // so that an upgrade takes no traffic away. They are stored in the notes of its check "container", and
-// so last as long as its ID.
+// after its deregistration in those of a former instance.
 type KeptRules struct {
 	// Suffix means that the name ends with the port, although no other port takes that name.
 	Suffix bool
