@@ -26,6 +26,12 @@ type build struct {
 	Digest string `json:"digest,omitempty"`
 }
 
+// bareDigest returns Digest without its repository.
+func (b build) bareDigest() string {
+	_, digest, _ := strings.Cut(b.Digest, "@")
+	return digest
+}
+
 // installedBuilds has the images of one install.
 type installedBuilds struct {
 	Release string           `json:"release"`

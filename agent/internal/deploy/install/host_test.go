@@ -308,7 +308,7 @@ func (*fakeHost) Close() {}
 
 func (h *fakeHost) Read(context.Context) (f observe.Facts, err error) {
 	for _, c := range h.all {
-		i := observe.Instance{Part: c.Service(), Image: c.Config.Image, Phase: observe.Exited, Failed: c.Failed(), Created: c.Created, Started: c.State.StartedAt}
+		i := observe.Instance{Part: c.Service(), Image: c.Config.Image, ImageID: c.Image, Phase: observe.Exited, Failed: c.Failed(), Created: c.Created, Started: c.State.StartedAt}
 		if c.Runs() {
 			i.Phase = observe.Running
 		}

@@ -203,6 +203,7 @@ func (r *replacement) run(ctx context.Context, done *installed) error {
 		Containers: containers,
 		WasHealthy: r.state.Healthy,
 	})
+	r.expectBuilds(done.Expected.Services, containers)
 
 	// The saved settings stay valid until the user replaces one of these containers.
 	for _, s := range done.Expected.Services {

@@ -7,7 +7,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/deploy/install/compose"
+	"github.com/gossip/gossip/agent/internal/deploy/install/observe"
 	"github.com/gossip/gossip/agent/internal/deploy/install/protocol"
 )
 
@@ -15,21 +16,31 @@ import (
 // builds that no deploy has tested. So the order brings the digests with which the other hosts have
 // passed, and this file gets these builds. builds.go does the same from the host's own record.
 
-const newTagRemedy = "deploy the image under a new tag"
-
 // digests returns protocol.Report.Digests for the install.
 func (r *replacement) digests() protocol.Digests {
 	digests := protocol.Digests{}
 	pulled := r.state.imagesOf(r.order.Release).Pulled
 	for name, b := range r.builds {
 		// With the image store of containerd, a local build has a digest, too.
-		_, digest, _ := strings.Cut(b.Digest, "@")
-		if !slices.Contains(pulled, name) {
-			digest = ""
+		identity := ""
+		if b.Digest != "" && slices.Contains(pulled, name) {
+			identity = protocol.Identity(b.bareDigest(), b.ID)
 		}
-		digests[protocol.ImageKey(name)] = digest
+		digests[protocol.ImageKey(name)] = identity
 	}
 	return digests
+}
+
+// expectBuilds notes which builds the install has started, so that the observer notices any other.
+func (r *replacement) expectBuilds(services []observe.Service, containers compose.Containers) {
+	for at, s := range services {
+		b, recorded := r.builds[s.Image]
+		started := containers.Of(s.Name)
+		if recorded && len(started) > 0 && started[0].Image == b.ID {
+			services[at].ImageID = b.ID
+			services[at].Digest = b.bareDigest()
+		}
+	}
 }
 
 // testedDigests returns the digests of which an image must have one, or nil if its tag decides.
@@ -46,14 +57,16 @@ func (r *replacement) testedDigests(i releaseImage) []string {
 }
 
 // fetchTestedBuild gives the tag of an image the build that the other hosts have tested. Without that
-// build, the install fails before any change, unless it returns to an earlier release, or no other host
-// serves.
+// build, the install fails before any change, unless it returns to an earlier release, no other host
+// serves, or the user has put the image on the host.
 func (r *replacement) fetchTestedBuild(ctx context.Context, i releaseImage) (releaseImage, error) {
 	digests := r.testedDigests(i)
 	if digests == nil {
 		return i, nil
 	}
-	isTested := func() bool { return slices.ContainsFunc(digests, i.found.hasDigest) }
+	isTested := func() bool {
+		return slices.ContainsFunc(digests, i.found.hasDigest) || r.order.tested.HasID(i.name, i.found.ID)
+	}
 	noteChange := func() {
 		found, err := r.image(ctx, i.name)
 		i.found = found
@@ -79,18 +92,20 @@ func (r *replacement) fetchTestedBuild(ctx context.Context, i releaseImage) (rel
 	}
 	i.needsPull = false
 
-	problem := "the image of " + i.service + " is not the build that its deploy has tested"
+	// Another ID alone proves nothing: it depends on the image store and the architecture.
+	drift := observe.UntestedBuild(i.service, i.found.inRegistry())
+	builtOrLoaded := len(i.found.RepoDigests) == 0
 	switch {
 	case isTested():
 		return i, nil
 	case i.missing:
 		return i, i.failure(cmp.Or(pullErr, errors.New("the host lacks the image")))
-	case r.order.needsTestedBuilds && !r.order.alone:
-		return i, public(errors.New(problem + ", and the host cannot get that build; " +
-			"if the registry works, " + newTagRemedy))
+	case r.order.needsTestedBuilds && !r.order.alone && !builtOrLoaded:
+		return i, public(errors.New(drift.Text + ", and the host cannot get that build; " +
+			"if the registry works, " + drift.Remedy))
 	}
-	r.warn("%s", problem)
-	r.order.findings.Drift = append(r.order.findings.Drift, api.Drift{Part: i.service, Text: problem, Remedy: newTagRemedy})
+	r.warn("%s", drift.Text)
+	r.order.findings.Drift = append(r.order.findings.Drift, drift)
 	return i, nil
 }
 

@@ -142,6 +142,72 @@ func TestLateInstallStartsTheTestedBuild(t *testing.T) {
 	}
 }
 
+// "docker load" brings no digest of the registry. The builds come from the report of another host.
+func TestLateInstallOfALoadedImage(t *testing.T) {
+	t.Parallel()
+	tested := pushed("tested")
+	tested.ID = digestOf("config")
+	var builds protocol.Builds
+	withShop(t, func(h *fakeHost) {
+		h.useRegistry()["shop:v2"] = tested
+		h.want(h.do(protocol.ForDeploy, "v2", "a"), "[]")
+		builds = protocol.BuildsOf([]protocol.Digests{h.report().Digests})
+	})
+
+	const unknown = "the image of app may not be the build that its deploy has tested"
+	for name, tt := range map[string]struct {
+		loaded        image
+		registryWorks bool
+		build, result string
+	}{
+		"the same ID":                 {image{ID: tested.ID}, false, tested.ID, "[]"},
+		"the same ID, from a mirror":  {image{ID: tested.ID, RepoDigests: []string{"mirror@" + digestOf("x")}}, false, tested.ID, "[]"},
+		"another ID":                  {image{ID: "loaded"}, false, "loaded", "[" + unknown + "]"},
+		"another ID, with a registry": {image{ID: "loaded"}, true, "tested", "[]"},
+		// This image store does not tell a loaded image from one that an earlier try has pulled.
+		"containerd": {image{ID: digestOf("x"), RepoDigests: []string{"shop@" + digestOf("x")}}, false, "id of shop:v1", unknown + ", and*"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			for _, order := range []protocol.Order{{}, {Purpose: protocol.ForRepair, Rollout: "a"}} {
+				withShop(t, func(h *fakeHost) {
+					if registry := h.useRegistry(); !tt.registryWorks {
+						clear(registry)
+					}
+					h.images["shop:v2"] = tt.loaded
+					order.Release = "v2"
+					order.Builds = builds
+					result := h.carry(order, nil)
+					if order.Purpose == "" {
+						h.want(result, tt.result)
+					}
+					h.want(h.find("app").Image, tt.build)
+					h.want(strings.Contains(fmt.Sprint(h.report().Drift), unknown), fmt.Sprint(tt.build == "loaded"))
+				})
+			}
+		})
+	}
+}
+
+func TestBuildStartedByHandWarns(t *testing.T) {
+	t.Parallel()
+	withShop(t, func(h *fakeHost) {
+		h.useRegistry()
+		h.want(h.do(protocol.ForDeploy, "v2", "a"), "[]")
+		h.find("db").Image = "newer" // no deploy tests its build
+		h.want(h.report().Drift, "[]")
+
+		h.find("app").Image = digestOf("moved") // the ID of the same build with the image store of containerd
+		h.want(h.report().Drift, "[]")
+
+		h.find("app").Image = "pushed again"
+		h.want(h.report().Drift, "*"+untestedBuild+"*new tag*")
+		h.want(h.report().Observed.Differences, "[]")
+
+		h.want(h.do(protocol.ForDeploy, "v1", "b"), "[]")
+		h.want(h.report().Drift, "[]")
+	})
+}
+
 func TestSignedReleaseOnlyComparesItsBuild(t *testing.T) {
 	t.Parallel()
 	withKey(t, func(h keyedHost) {
@@ -189,7 +255,7 @@ func TestReportHasTheDigests(t *testing.T) {
 		h.useRegistry()
 		builds := func() protocol.Builds { return protocol.BuildsOf([]protocol.Digests{h.report().Digests}) }
 		h.want(h.do(protocol.ForDeploy, "v2", "a"), "[]")
-		h.want(builds(), string(testedAs("shop:v2", "moved")))
+		h.want(builds().Of("shop:v2"), "["+digestOf("moved")+"]")
 
 		// The image store of containerd gives a local build a digest, which no registry has.
 		const name = "registry.test/shop"

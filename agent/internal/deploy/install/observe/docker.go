@@ -54,6 +54,7 @@ type dockerEvent struct {
 
 type dockerContainer struct {
 	Name         string
+	Image        string
 	Created      time.Time
 	RestartCount int
 	Config       struct {
@@ -232,6 +233,7 @@ func (c *dockerContainer) instance(events []Event) Instance {
 	return Instance{
 		Part:      c.Config.Labels.Service,
 		Image:     c.Config.Image,
+		ImageID:   c.Image,
 		State:     c.State.Status,
 		Health:    c.State.Health.Status,
 		Phase:     PhaseOf(c.State.Status),

@@ -50,8 +50,9 @@ func (c *Comparison) Drift(f Facts, now time.Time) (list []api.Drift) {
 	return list
 }
 
-// drift reports a worker that has exited with 0, or a container that the install has kept although
-// it differs from the release (s.Deviation). The result has no Text if there is no drift.
+// drift reports a worker that has exited with 0, a container with another build of its tag, or one that
+// the install has kept although it differs from the release (s.Deviation). The result has no Text if
+// there is no drift.
 func (m moment) drift(s Service, i Instance) api.Drift {
 	d := api.Drift{Part: s.Name}
 	since := m.installed()
@@ -65,6 +66,10 @@ func (m moment) drift(s Service, i Instance) api.Drift {
 		since = later(since, i.Finished)
 	case i.down():
 		// A deviation matters only while the container runs.
+	case s.ImageID != "" && i.Image == s.Image && i.ImageID != s.ImageID && i.ImageID != s.Digest:
+		const certain = true
+		d = UntestedBuild(s.Name, certain)
+		since = later(since, i.Created)
 	case s.Deviation == Obsolete:
 		d.Text = m.subject(s) + " still runs, but the release lacks it"
 		d.Remedy = "if it is obsolete, remove it with `sudo docker stop` and `sudo docker rm`, which keep its volumes"
@@ -81,6 +86,19 @@ func (m moment) drift(s Service, i Instance) api.Drift {
 
 	d.Age = api.Duration(max(0, m.now.Sub(since)))
 	return d
+}
+
+// UntestedBuild returns the drift of a service that has, or may have, another build than its deploy.
+func UntestedBuild(service string, certain bool) api.Drift {
+	verb := "may not be"
+	if certain {
+		verb = "is not"
+	}
+	return api.Drift{
+		Part:   service,
+		Text:   "the image of " + service + " " + verb + " the build that its deploy has tested",
+		Remedy: "deploy the image under a new tag",
+	}
 }
 
 // shouldContinue tells a worker that has exited with 0 from a one-shot. Both often have the policy

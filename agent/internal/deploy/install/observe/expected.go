@@ -52,6 +52,10 @@ type Service struct {
 	// Image is set if it has the release. The images of other services are not compared.
 	Image    string `json:"image,omitempty"`
 	Replicas int    `json:"replicas"`
+	// ImageID and Digest identify the build of Image, if it is known. After a change to the image store of
+	// containerd, the digest is the ID.
+	ImageID string `json:"image_id,omitempty"`
+	Digest  string `json:"digest,omitempty"`
 	// OneShot means that another service awaits its completion, or that the install has seen it exit with 0
 	// without a restart.
 	OneShot bool `json:"one_shot,omitempty"`

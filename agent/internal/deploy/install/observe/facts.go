@@ -48,6 +48,8 @@ type Instance struct {
 	State  string // in the words of Docker or systemd
 	Phase  Phase
 	Health string // "starting", "healthy", "unhealthy", or "" without a HEALTHCHECK
+	// ImageID identifies the build of Image.
+	ImageID string
 	// Failed means that the last run has ended with an error. The next start resets it.
 	Failed bool
 	Policy Policy

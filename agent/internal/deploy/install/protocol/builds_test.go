@@ -17,6 +17,7 @@ func TestBuildsOf(t *testing.T) {
 	}{
 		"the same build":       {[]Digests{web(digest(1)), web(digest(1))}, []string{digest(1)}},
 		"the tag has moved":    {[]Digests{web(digest(2)), web(digest(1))}, []string{digest(2), digest(1)}},
+		"two architectures":    {[]Digests{web(Identity(digest(1), digest(2))), web(Identity(digest(1), digest(3)))}, []string{digest(1)}},
 		"a host does not know": {[]Digests{nil, web(digest(1))}, []string{digest(1)}},
 		"one local build":      {[]Digests{web(digest(1)), web("")}, nil},
 		"no digest":            {[]Digests{web("latest")}, nil},
@@ -34,7 +35,7 @@ func TestBuildsFitIntoACall(t *testing.T) {
 	for host := range 10 {
 		digests := Digests{}
 		for image := range 500 {
-			digests[ImageKey(fmt.Sprint(image))] = digest(host)
+			digests[ImageKey(fmt.Sprint(image))] = Identity(digest(host), digest(host))
 		}
 		hosts = append(hosts, digests)
 	}
