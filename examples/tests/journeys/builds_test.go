@@ -23,6 +23,11 @@ const (
   db: {image: "app:v1", command: work, restart: always, stop_signal: SIGKILL, env_file: .env}
 volumes: {uploads: {name: uploads}}`
 
+	// forgetForum makes a host like a new one.
+	forgetForum = `sudo gossip service init forum -remove
+		docker rm -fv forum-web-1; docker rmi ` + buildsImage + `:code; sudo sh -c 'rm -f /var/lib/gossip-install/forum.*'
+		`
+
 	// push TAG ANSWER [FILE [VOLUME]] pushes an image with a VOLUME, by default /code. There, FILE has
 	// ANSWER and two links. As with buildx, the tag names an index. It moves only in the registry.
 	pushBuild = `push() {
@@ -63,6 +68,7 @@ func (c *cluster) buildsJourney() {
 	b.movedTag()
 	b.refusals()
 	b.lateHost()
+	b.loadedImage()
 	b.droppedVolume()
 
 	c.machine("cut", web2)
@@ -108,21 +114,42 @@ func (b builds) lateHost() {
 	b.fromWeb1(0, "code -watch 1s -force", "Deployed")
 	b.push("code untested main")
 	for _, option := range []string{" -no-wait", ""} {
-		b.on(web1, `sudo gossip service init forum -remove
-			docker rm -fv forum-web-1; docker rmi `+buildsImage+`:code; sudo sh -c 'rm -f /var/lib/gossip-install/forum.*'
-			`+initApp+option)
+		b.on(web1, forgetForum+initApp+option)
 		b.lists(b.name, "ready", "code", web1)
 		b.answers("code", web1)
 	}
 }
 
+// loadedImage sets web-1 up anew from a copy of the tested build, while the registry is down.
+func (b builds) loadedImage() {
+	b.run(web1, "docker save -o /tmp/code.tar "+buildsImage+":code")
+	b.run(outside, "sudo systemctl kill -s STOP releases")
+	b.on(web1, forgetForum+`docker images -q `+buildsImage+` | sort -u | xargs -r docker rmi -f
+		docker load -i /tmp/code.tar
+		[ "$(docker image inspect -f '{{.RepoDigests}}' `+buildsImage+`:code)" = [] ] || docker info | grep -q snapshotter
+		`+initApp)
+	b.lists(b.name, "ready", "code", web1)
+	b.answers("code", web1)
+	if out := b.run(web1, "sudo gossip deploy forum -format json"); strings.Contains(out, "deploy has tested") {
+		b.Error("web-1 does not recognize the build: " + out)
+	}
+	b.run(outside, "sudo systemctl kill -s CONT releases")
+}
+
 // droppedVolume begins with a volume that has the files of its image.
 func (b builds) droppedVolume() {
-	b.push("bare bare main /other")
+	b.push("bare bare main /other/")
 	b.run(web1, "docker exec forum-web-1 sh -c 'echo photo >/code/upload'")
 	b.fromWeb1(1, "bare", "would lack the anonymous volume at /code, which has data")
 	b.run(web1, "docker exec forum-web-1 busybox rm /code/upload")
 	b.fromWeb1(0, "bare -watch 1s", "Deployed")
+
+	// Compose does not pass on a VOLUME with a final slash, unless the service lists it.
+	b.run(web1, "docker exec forum-web-1 sh -c 'echo photo >/other/upload'")
+	b.fromWeb1(1, "-restart -watch 1s", "would lack the anonymous volume at /other", "volumes: [/other]")
+	b.on(web1, `sudo sed -i 's|"./data|"/other", &|' compose.yaml`)
+	b.fromWeb1(0, "-restart -watch 1s", "Deployed")
+	b.run(web1, "docker exec forum-web-1 busybox grep photo /other/upload")
 }
 
 func (b builds) refusals() {

@@ -34,9 +34,7 @@ type hidingVolume struct {
 // if a volume would hide files of a deploy. It needs the plan and the new images. Without anonymous
 // volumes, it runs no command.
 func (r *replacement) checkAnonymousVolumes(ctx context.Context) error {
-	if r.order.Deploys() || r.order.guardsData {
-		r.objectToDroppedVolumes(ctx)
-	}
+	r.objectToDroppedVolumes(ctx) // an install that cannot refuse still names the volume
 	if r.order.Deploys() {
 		r.objectToHidingVolumes(ctx)
 	}
@@ -88,7 +86,7 @@ func (r *replacement) findHidingVolumes(ctx context.Context) (list []hidingVolum
 			continue // Compose has yet to build the image, or it stays the same
 		}
 		for _, m := range volumes {
-			if !r.inherits(s, next, m.Target()) {
+			if !r.inherits(ctx, old, next, m.Target()) {
 				continue
 			}
 			if differs, err := r.differBelow(ctx, m.Target(), old.Image, next.ID); differs || err != nil {
@@ -99,12 +97,24 @@ func (r *replacement) findHidingVolumes(ctx context.Context) (list []hidingVolum
 	return list
 }
 
-// inherits reports whether a new container of a service keeps the anonymous volume at a path.
-func (p project) inherits(s compose.Service, next image, target string) bool {
-	if m, declared := s.Mounts[target]; declared {
-		return m.Source == ""
+// inherits reports whether the replacement of a container keeps the anonymous volume at a clean path.
+func (r *replacement) inherits(ctx context.Context, old compose.Container, next image, target string) bool {
+	if m, declared := r.active.Named(old.Service())[0].Mounts[target]; declared {
+		return m.Source == "" && !r.compose.Misspells(old.Service(), target)
 	}
-	return next.hasVolume(target) || p.compose.InheritsAllVolumes()
+	if !r.compose.InheritsByOldImage() {
+		_, found := next.Config.Volumes[target] // Compose 2 does not clean "VOLUME /data/"
+		return found
+	}
+
+	// Compose 1 cleans the path, except for two slashes at its beginning.
+	before, _ := r.image(ctx, old.Image) // after an error, no volume counts as kept
+	for volume := range before.ContainerConfig.Volumes {
+		if path.Clean(volume) == target && !strings.HasPrefix(volume, "//") {
+			return true
+		}
+	}
+	return false
 }
 
 // hasVolume reports whether the image has a VOLUME at a clean path.

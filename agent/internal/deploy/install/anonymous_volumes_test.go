@@ -22,13 +22,11 @@ func (h *fakeHost) addVolume(files map[string]string) (left *int) {
 	left = new(int)
 	h.onCreate = func(c *compose.Container, s compose.Service) {
 		if s.Name == "app" {
-			c.Mounts = []compose.Attachment{h.newVolume()}
+			c.Mounts = h.volumesOfNewApp(s)
 		}
 	}
 	for tag := range files {
-		built := image{ID: tag}
-		built.Config.Volumes = map[string]struct{}{"/code/": {}}
-		h.images["shop:"+tag] = built
+		h.images["shop:"+tag] = imageWithVolume(tag, "/code")
 	}
 	h.want(h.do(protocol.ForRestart, "v1", "volume"), "[]")
 	h.onPull = func(context.Context) error { return nil }
@@ -51,6 +49,27 @@ func (h *fakeHost) addVolume(files map[string]string) (left *int) {
 		return "", errNotModelled
 	}
 	return left
+}
+
+func imageWithVolume(id, path string) image {
+	built := image{ID: id}
+	built.Config.Volumes = map[string]struct{}{path: {}}
+	return built
+}
+
+// volumesOfNewApp does what Docker and Compose 2 do: Docker cleans the path of a VOLUME, and Compose
+// looks for the result among the paths of the image as they are written.
+func (h *fakeHost) volumesOfNewApp(s compose.Service) []compose.Attachment {
+	ofImage := h.images[s.Image].Config.Volumes
+	_, listed := s.Mounts["/code"]
+	_, exact := ofImage["/code"]
+	switch old := h.find("app"); {
+	case (listed || exact) && old != nil && len(old.Mounts) > 0:
+		return old.Mounts
+	case listed || len(ofImage) > 0:
+		return []compose.Attachment{h.newVolume()}
+	}
+	return nil
 }
 
 // newVolume returns an empty anonymous volume at /code.

@@ -18,9 +18,9 @@ import (
 	"github.com/gossip/gossip/agent/internal/deploy/rollout/force"
 )
 
-// A new container inherits an anonymous volume only if its image or its service still declares that
-// path. Otherwise it starts without the files, and so does the container of a rollback: only the old
-// container knew the volume. This file finds such volumes, and whether they have data.
+// A new container inherits an anonymous volume only if Compose finds that path in its image or its
+// service: see inherits. Otherwise it starts without the files, and so does the container of a rollback:
+// only the old container knew the volume. This file finds such volumes, and whether they have data.
 
 // errOwnFile ends the search of a volume.
 var errOwnFile = errors.New("the volume has a file that the image lacks")
@@ -41,7 +41,7 @@ func (r *replacement) objectToDroppedVolumes(ctx context.Context) {
 			const isNew = true
 			problem := "a new container of " + old.Service() + " would lack the anonymous volume at " +
 				m.Target() + ", " + content + " (" + m.Name + ")"
-			remedy := "keep that VOLUME in the image, or list the path under volumes in the Compose file"
+			remedy := "give the service `volumes: [" + m.Target() + "]` in the Compose file"
 			r.order.findings.Object(force.MovedVolume, isNew, problem, remedy)
 		}
 	}
@@ -51,11 +51,8 @@ func (r *replacement) objectToDroppedVolumes(ctx context.Context) {
 // It omits the paths that get another source, about which the plan decides.
 func (r *replacement) droppedVolumes(ctx context.Context, old compose.Container) []compose.Attachment {
 	s := r.active.Named(old.Service())[0]
-	undeclared := where(old.Mounts, func(m compose.Attachment) bool {
-		_, declared := s.Mounts[m.Target()]
-		return m.Anonymous() && !declared
-	})
-	if len(undeclared) == 0 {
+	volumes := where(old.Mounts, func(m compose.Attachment) bool { return m.Anonymous() && s.Mounts[m.Target()].Source == "" })
+	if len(volumes) == 0 {
 		return nil
 	}
 
@@ -63,7 +60,7 @@ func (r *replacement) droppedVolumes(ctx context.Context, old compose.Container)
 	if err != nil {
 		return nil // Compose has yet to build the image
 	}
-	return where(undeclared, func(m compose.Attachment) bool { return !r.inherits(s, next, m.Target()) })
+	return where(volumes, func(m compose.Attachment) bool { return !r.inherits(ctx, old, next, m.Target()) })
 }
 
 // searchVolume returns errOwnFile at the first file of a volume that the image of the container has

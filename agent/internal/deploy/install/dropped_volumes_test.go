@@ -117,15 +117,16 @@ func TestUploadAfterTheDownload(t *testing.T) {
 
 func TestWhichInstallsMayDropAVolume(t *testing.T) {
 	t.Parallel()
+	const warning = "[*would lack the anonymous volume at /code, which has data (aaaa*]"
 	for name, tt := range map[string]struct {
 		order protocol.Order
 		want  string
 	}{
 		"restart":  {protocol.Order{Purpose: protocol.ForRestart, Rollout: "a"}, dropsData},
-		"undo":     {protocol.Order{Purpose: protocol.ForUndo, Rollout: "a"}, "[*]"},
-		"rollback": {protocol.Order{Purpose: protocol.ForRollback, Rollout: "a"}, "[*]"},
-		"repair":   {protocol.Order{Purpose: protocol.ForRepair, Rollout: "a"}, "[*]"},
-		"catch-up": {protocol.Order{}, "[*]"},
+		"undo":     {protocol.Order{Purpose: protocol.ForUndo, Rollout: "a"}, warning},
+		"rollback": {protocol.Order{Purpose: protocol.ForRollback, Rollout: "a"}, warning},
+		"repair":   {protocol.Order{Purpose: protocol.ForRepair, Rollout: "a"}, warning},
+		"catch-up": {protocol.Order{}, warning},
 	} {
 		t.Run(name, func(t *testing.T) {
 			withDroppedVolume(t, func(h *fakeHost, volume string) {
@@ -155,15 +156,52 @@ func TestVolumeWithLogsNeedsForceOnce(t *testing.T) {
 	})
 }
 
-func TestCompose1KeepsEachAnonymousVolume(t *testing.T) {
+func TestUncleanVolumeIsNotInherited(t *testing.T) {
 	t.Parallel()
-	withDroppedVolume(t, func(h *fakeHost, volume string) {
-		h.upload(volume)
-		h.want(h.download("v2", "a"), dropsData)
+	for _, path := range []string{"/code/", "//code", "/./code", "/srv/../code"} {
+		withDroppedVolume(t, func(h *fakeHost, volume string) {
+			h.upload(volume)
+			h.images["shop:v1"] = imageWithVolume("v1", path)
+			h.images["shop:v2"] = imageWithVolume("v2", path)
+			const refusal = "*at /code, which has data*`volumes: [/code]`*, or use -force"
+			h.want(h.do(protocol.ForDeploy, "v2", "a"), refusal)
+			h.want(h.do(protocol.ForRestart, "v1", "b"), refusal)
+			h.want(h.find("app").Mounts[0].Source, volume)
 
-		h.edit("name: web\n", "") // only Compose 2 prints a name
-		h.Project = "web"
-		h.answers = map[string]string{"docker compose version": "1.29.2"}
-		h.want(h.download("v2", "b"), "[*]")
-	})
+			h.edit("app:\n", "app:\n    volumes: [/code]\n")
+			h.want(h.do(protocol.ForDeploy, "v2", "c"), "[*]")
+			h.want(h.find("app").Image, "v2")
+			h.want(h.find("app").Mounts[0].Source, volume)
+		})
+	}
+}
+
+// Compose 1 reads the old image, and there a field that only Docker's classic builder fills.
+func TestWhichVolumesCompose1Keeps(t *testing.T) {
+	t.Parallel()
+	for name, tt := range map[string]struct{ classic, listed, want string }{
+		"the classic builder": {classic: "/code", want: "[*]"},
+		"a final slash":       {classic: "/code/", want: "[*]"},
+		"two first slashes":   {classic: "//code", want: dropsData},
+		"BuildKit":            {want: dropsData},
+		"listed":              {listed: "/code", want: "[*]"},
+		"listed with a slash": {listed: "{type: volume, target: /code/}", want: dropsData},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withDroppedVolume(t, func(h *fakeHost, volume string) {
+				h.upload(volume)
+				h.edit("name: web\n", "") // only Compose 2 prints a name
+				h.edit("app:\n", "app:\n    volumes: ["+tt.listed+"]\n")
+				h.Project = "web"
+				h.answers = map[string]string{
+					"docker compose version":     "1.29.2",
+					"docker image inspect -- v1": `[{"ContainerConfig": {"Volumes": {"` + tt.classic + `": {}}}}]`,
+				}
+				if tt.want == dropsData {
+					h.images["shop:v2"] = imageWithVolume("v2", "/code")
+				}
+				h.want(h.download("v2", "b"), tt.want)
+			})
+		})
+	}
 }

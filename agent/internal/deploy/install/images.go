@@ -26,6 +26,8 @@ type image struct {
 		Env     []string
 		Volumes map[string]struct{}
 	}
+	// ContainerConfig is filled only by Docker's classic builder.
+	ContainerConfig struct{ Volumes map[string]struct{} }
 }
 
 // inRegistry reports whether the image was pulled or pushed. With the image store of containerd, that

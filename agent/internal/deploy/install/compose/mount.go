@@ -63,6 +63,16 @@ func (p Project) mounts(serviceName string, heirs []string) map[string]Mount {
 	return all
 }
 
+// Misspells reports whether a service lists a volume at a clean path in a form that Compose has not
+// cleaned. Compose then does not find the old container's volume.
+func (p Project) Misspells(service, target string) bool {
+	return slices.ContainsFunc(listAt(at(p.config, "services", service), "volumes"), func(item any) bool {
+		written, _ := parseVolume(item)
+		written = unescape(written)
+		return written != target && filepath.Clean(written) == target
+	})
+}
+
 // parseVolume reads an item of "volumes": "SOURCE:TARGET[:OPTIONS]", only a target, or a mapping.
 func parseVolume(item any) (target string, m Mount) {
 	if parts := strings.Split(textAt(item), ":"); len(parts) > 1 {

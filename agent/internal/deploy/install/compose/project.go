@@ -185,9 +185,9 @@ func (p Project) Up(release string, list Services, options ...string) Command {
 // CreatesAllFirst reports whether Up creates all containers before it starts the first.
 func (p Project) CreatesAllFirst() bool { return !p.v1 }
 
-// InheritsAllVolumes reports whether a new container also gets the anonymous volumes that neither its
-// image nor its service declares.
-func (p Project) InheritsAllVolumes() bool { return p.v1 }
+// InheritsByOldImage reports whether the old image, and not the new one, decides which anonymous volumes
+// a new container gets, besides those that its service lists.
+func (p Project) InheritsByOldImage() bool { return p.v1 }
 
 // CheckVersions refuses a Compose that would stop a container, and then fail with "KeyError:
 // 'ContainerConfig'".
