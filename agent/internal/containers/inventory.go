@@ -96,7 +96,10 @@ func (v *inventory) noteList(list []entry) {
 		}
 
 		processEnded := c.Process != "" && proctree.Confirm(c.Process) != nil
-		if e.digest != v.digests[e.id] || processEnded {
+		// The inspection may have met a state that began and ended between two equal lists.
+		wasUp := c.Process != "" && isUp(c.State.Status, c.State.Health.Status)
+		disagrees := c.State.Status != "" && e.up != wasUp
+		if e.digest != v.digests[e.id] || processEnded || disagrees {
 			v.outdated[e.id] = true
 			v.digests[e.id] = e.digest
 		}

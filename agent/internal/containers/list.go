@@ -16,6 +16,7 @@ type entry struct {
 	id, name string
 	labelled bool // it has labels for gossip
 	created  bool // it has never run
+	up       bool // it runs, and passes its HEALTHCHECK if it has one
 	digest   digest
 }
 
@@ -24,13 +25,7 @@ type digest [sha256.Size]byte
 
 // listContainers returns all containers.
 func listContainers(ctx context.Context, pool *docker.Pool) (list []entry, err error) {
-	err = pool.List(ctx, "/containers/json?all=1", func(s summary) {
-		e := entry{id: s.ID, name: s.name(), labelled: desired.HasLabels(s.Labels), created: s.State == desired.StatusCreated}
-		if e.labelled {
-			e.digest = s.digest()
-		}
-		list = append(list, e)
-	})
+	err = pool.List(ctx, "/containers/json?all=1", func(s summary) { list = append(list, s.entry()) })
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", errDocker, err)
 	}
@@ -49,6 +44,20 @@ type summary struct {
 	}
 }
 
+func (s summary) entry() entry {
+	e := entry{id: s.ID, name: s.name(), labelled: desired.HasLabels(s.Labels), created: s.State == desired.StatusCreated}
+	if e.labelled {
+		e.up = isUp(s.State, s.detail())
+		e.digest = s.digest()
+	}
+	return e
+}
+
+// isUp takes the status and the health of a container, from a list or an inspection.
+func isUp(status, health string) bool {
+	return status == "running" && (health == "" || health == "healthy")
+}
+
 // name returns the container's own name. Links add names with a second slash.
 func (s summary) name() string {
 	at := slices.IndexFunc(s.Names, func(name string) bool { return strings.Count(name, "/") <= 1 })
@@ -58,15 +67,18 @@ func (s summary) name() string {
 	return s.Names[at]
 }
 
-func (s summary) digest() digest {
-	// Status has the health or the exit code in parentheses, beside a time.
+// detail returns the health or the exit code, which Status has in parentheses, beside a time.
+func (s summary) detail() string {
 	_, detail, _ := strings.Cut(s.Status, "(")
 	detail, _, _ = strings.Cut(detail, ")")
+	return detail
+}
 
+func (s summary) digest() digest {
 	var ports []string
 	for _, p := range s.Ports {
 		ports = append(ports, fmt.Sprint(p))
 	}
 	slices.Sort(ports)
-	return sha256.Sum256([]byte(strings.Join(append(ports, s.name(), s.State, detail), " ")))
+	return sha256.Sum256([]byte(strings.Join(append(ports, s.name(), s.State, s.detail()), " ")))
 }
