@@ -7,7 +7,7 @@ require (
 	github.com/hashicorp/hcl/v2 v2.25.0
 	github.com/prometheus/client_golang v1.25.0
 	github.com/rogpeppe/go-internal v1.16.0
-	github.com/gossip/gossip/agent v0.0.0-20270110075658-0b82cc9cb4b6
+	github.com/gossip/gossip/agent v0.0.0-20270110083638-e9f0721441fa
 	github.com/gossip/gossip/dnsserver v0.0.0-20270109063948-5185a9a27acf
 	github.com/zclconf/go-cty v1.20.1
 	go.yaml.in/yaml/v3 v3.0.6

@@ -10,7 +10,7 @@ require (
 	github.com/hashicorp/terraform-plugin-go v0.31.0
 	github.com/hashicorp/terraform-plugin-log v0.11.0
 	github.com/hashicorp/terraform-plugin-testing v1.16.0
-	github.com/gossip/gossip/agent v0.0.0-20270110075658-0b82cc9cb4b6
+	github.com/gossip/gossip/agent v0.0.0-20270110083638-e9f0721441fa
 	golang.org/x/crypto v0.62.0
 )
 
