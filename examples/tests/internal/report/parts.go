@@ -52,7 +52,7 @@ type part struct {
 // runParts does the work of -part.
 func runParts(name string, each int, results string, args []string) error {
 	// An interrupted part must end in order, so that its copy of the tree is deleted.
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
 	defer stop()
 
 	p, err := newParts(results, os.Stdout)
@@ -198,7 +198,7 @@ func (p *parts) observe(ctx context.Context, folder string, command []string) (o
 	bin := filepath.Join(private.Dir, "bin")
 	notesFile := filepath.Join(bin, "notes")
 	cmd := exec.CommandContext(ctx, command[0], command[1:]...)
-	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
+	cancelWithChildren(cmd)
 	cmd.Dir = filepath.Join(private.Dir, folder)
 	cmd.Env = append(cmd.Environ(), "GOSSIP_BIN="+bin, "GOSSIP_TEST_NOTES="+notesFile)
 	results, runErr := run(cmd, p.results, p.progress)

@@ -44,7 +44,7 @@ func begin(t *testing.T) {
 	note.Ran(t)
 	if note.Is(t, "FAIL") { t.Fatal("by chance") }
 	if note.Is(t, "SKIP") { t.Skip("requires root") }
-	if note.Is(t, "HANG") { note.Shell(t, "touch $RAN.hangs; until [ -e $RAN.ends ]; do sleep 0.01; done") }
+	if note.Is(t, "HANG") { note.Shell(t, "touch $RAN.hangs; sleep 60; touch $RAN.outlived") }
 }`,
 }
 
@@ -204,7 +204,6 @@ func TestAnInterruptedRunLosesOnlyItsPart(t *testing.T) {
 		for range time.Tick(10 * time.Millisecond) {
 			if exec.Command("sh", "-c", "[ -e $RAN.hangs ] && [ $(wc -l <bin/test.txt) = 2 ]").Run() == nil || ctx.Err() != nil {
 				interrupt()
-				_ = os.WriteFile(r.ran+".ends", nil, 0o644)
 				return
 			}
 		}
@@ -212,6 +211,9 @@ func TestAnInterruptedRunLosesOnlyItsPart(t *testing.T) {
 	if err := r.begin().eachTest(ctx, "journeys", 3, "./journeys", nil); err == nil {
 		t.Error("the interrupted run has no error")
 	}
+	r.shell("[ ! -e $RAN.outlived ]")
+
+	t.Setenv("HANG", "")
 	r.expect("the next run", "TestLinks TestRule")
 }
 
