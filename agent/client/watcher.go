@@ -330,7 +330,9 @@ func (w *Watcher) selectServices(members []api.Member) {
 	for n := range members {
 		var selected []service.Instance
 		for _, i := range members[n].Registered {
-			selects := func(name string) bool { return service.Query{Name: name, Exact: !w.cfg.AnyCase}.Selects(i.Name) }
+			selects := func(name string) bool {
+				return name == i.Name || (w.cfg.AnyCase && service.Query{Name: name}.Selects(i.Name))
+			}
 			if slices.ContainsFunc(w.cfg.Services, selects) {
 				selected = append(selected, i)
 			}

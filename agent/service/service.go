@@ -172,7 +172,7 @@ func Instances(tags map[string]string, registered []Instance) ([]Instance, error
 	}
 	all := slices.Clone(registered)
 	for _, s := range fromTags {
-		if !slices.ContainsFunc(registered, func(r Instance) bool { return r.Name == s.Name }) {
+		if !slices.ContainsFunc(registered, func(r Instance) bool { return r.Overrides(s) }) {
 			all = append(all, s)
 		}
 	}

@@ -91,6 +91,25 @@ func TestInstances(t *testing.T) {
 	}
 }
 
+// Otherwise the tag would keep the host in DNS while its check fails.
+func TestDefinitionOverridesATagInAnotherCase(t *testing.T) {
+	t.Parallel()
+	registered := []service.Instance{{ID: "Web", Name: "Web", Port: 80}}
+	for name, tt := range map[string]struct {
+		tags map[string]string
+		want int
+	}{
+		"a role":         {map[string]string{"role": "web"}, 1},
+		"the same port":  {map[string]string{"svc:web": "80"}, 1},
+		"another port":   {map[string]string{"svc:web": "81"}, 2},
+		"the exact name": {map[string]string{"svc:Web": "81"}, 1},
+	} {
+		if got, _ := service.Instances(tt.tags, registered); len(got) != tt.want {
+			t.Errorf("%s: got %+v", name, got)
+		}
+	}
+}
+
 func TestAvailable(t *testing.T) {
 	t.Parallel()
 	for status, want := range map[service.Status]bool{

@@ -2,29 +2,18 @@ package service
 
 import "strings"
 
-// DNS and Consul's API ignore the case of a service's name. Other readers do so, too, unless a member
-// has the exact spelling that was asked for: then Web and web are two services.
-
-// Spells reports whether a member has a service with exactly this name. An invalid tag counts, too,
-// so that a mistake in it does not send the clients to another service.
-func Spells(name string, tags map[string]string, registered []Instance) bool {
-	for i := range registered {
-		if registered[i].Name == name {
-			return true
-		}
-	}
-	_, tagged := tags[TagPrefix+name]
-	return tagged || tags["role"] == name
-}
-
 // Query is the name of a service as a reader has written it.
 type Query struct {
 	Name string
-	// Exact means that some member of any status [Spells] the name.
-	Exact bool
 }
 
-// Selects reports whether the reader means the service with a name.
-func (q Query) Selects(name string) bool {
-	return name == q.Name || (!q.Exact && strings.EqualFold(name, q.Name))
+// Selects reports whether the reader means the service with a name. As in DNS, the case does not
+// count, so that one instance in another spelling cannot displace the others.
+func (q Query) Selects(name string) bool { return strings.EqualFold(name, q.Name) }
+
+// Overrides reports whether a registered instance takes the place of one from a tag of its member.
+// A tag in another case stays if it names another port: a load balancer may have a block for each.
+func (i Instance) Overrides(tag Instance) bool {
+	otherPort := tag.Port != 0 && tag.Port != i.Port
+	return i.Name == tag.Name || (strings.EqualFold(i.Name, tag.Name) && !otherPort)
 }

@@ -3,6 +3,7 @@ package service
 import (
 	"math"
 	"slices"
+	"strings"
 )
 
 // Traffic is whether an instance gets new requests.
@@ -57,12 +58,12 @@ func Select(candidates []Candidate) []Decision {
 }
 
 // SelectEach is [Select] for the instances of several services. It decides about each service
-// separately.
+// separately. Names that differ only in case are one service.
 func SelectEach(candidates []Candidate) []Decision {
 	decisions := classifyAll(candidates)
 	pools := map[string][]*Decision{}
 	for i := range decisions {
-		name := decisions[i].Instance.Name
+		name := strings.ToLower(decisions[i].Instance.Name)
 		pools[name] = append(pools[name], &decisions[i])
 	}
 	for _, pool := range pools {

@@ -47,7 +47,7 @@ func (s Session) Balancers(service string) ([]balancer.State, error) {
 	for i := range list {
 		b := &list[i]
 		b.Services = slices.DeleteFunc(b.Services, hiddenFromCaller)
-		b.Routes = slices.DeleteFunc(b.Routes, func(r api.BalancerRoute) bool { return r.Service != service })
+		b.Routes = slices.DeleteFunc(b.Routes, func(r api.BalancerRoute) bool { return !strings.EqualFold(r.Service, service) })
 
 		// Drop the problems that name only other services. A problem without names affects all.
 		b.Problems = slices.DeleteFunc(b.Problems, func(p api.BalancerProblem) bool {

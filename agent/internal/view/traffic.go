@@ -2,6 +2,7 @@ package view
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/gossip/gossip/agent/service"
 )
@@ -32,12 +33,6 @@ func (s *Snapshot) Candidates(selector service.Selector) []service.Candidate {
 	return list
 }
 
-// Query returns which services a reader means by a name.
-func (s *Snapshot) Query(name string) service.Query {
-	spells := func(m *Member) bool { return service.Spells(name, m.Tags, m.Registered) }
-	return service.Query{Name: name, Exact: slices.ContainsFunc(s.Nodes(), spells)}
-}
-
 // HasLastInstance reports whether this host has a service that no other live member offers to clients.
 func (s *Snapshot) HasLastInstance() bool {
 	var own []service.Instance
@@ -51,9 +46,9 @@ func (s *Snapshot) HasLastInstance() bool {
 		for _, i := range instances {
 			serves := i.Status == service.Passing || i.Status == service.Warning
 			if m.Status == StatusAlive && serves && !i.Drain {
-				offered[i.Name] = true
+				offered[strings.ToLower(i.Name)] = true
 			}
 		}
 	}
-	return slices.ContainsFunc(own, func(i service.Instance) bool { return !offered[i.Name] })
+	return slices.ContainsFunc(own, func(i service.Instance) bool { return !offered[strings.ToLower(i.Name)] })
 }

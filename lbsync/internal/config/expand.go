@@ -3,6 +3,7 @@ package config
 import (
 	"cmp"
 	"slices"
+	"strings"
 
 	"github.com/gossip/gossip/agent/service"
 	"github.com/gossip/gossip/lbsync/internal/route"
@@ -36,9 +37,21 @@ func (cfg *Config) Rules() (r route.Rules) {
 		case used && s.IsRoutes():
 			r.Domains = s.Spec.Domains
 			r.Routed = match
+			r.ExactCase = written.exactCase()
 		}
 	}
 	return r
+}
+
+// exactCase returns the services that have blocks in several spellings, by their names in lower case.
+func (cfg *Config) exactCase() map[string]bool {
+	names := map[string]bool{}
+	for _, s := range cfg.Services {
+		if s.Spec.ExactCase {
+			names[strings.ToLower(s.Spec.Published)] = true
+		}
+	}
+	return names
 }
 
 // Expand returns the configuration with the services and routes of a table, in place of those of an
@@ -72,13 +85,17 @@ func (cfg *Config) expandServices(table route.Table) (services []Service) {
 		case s.Name == AllServices:
 			for _, name := range table.Services {
 				if !slices.ContainsFunc(cfg.Services, func(own Service) bool { return own.Name == name }) {
-					services = append(services, s.found(name, name))
+					found := s.found(name, name)
+					found.Spec.ExactCase = true // the list has each spelling
+					services = append(services, found)
 				}
 			}
 		case s.IsRoutes():
 			services = append(services, s)
+			exactCase := cfg.exactCase()
 			for _, c := range table.Claims {
 				claim := s.found(c.Name(), c.Service)
+				claim.Spec.ExactCase = exactCase[strings.ToLower(c.Service)]
 				claim.Spec.Route = c.Route
 				claim.RouteTags = c.Tags
 				services = append(services, claim)
@@ -96,7 +113,6 @@ func (s Service) found(name, published string) Service {
 	s.Found = true
 	s.Spec.Name = name
 	s.Spec.Published = published
-	s.Spec.ExactCase = true // "API" is another service than "api", and must not get its requests
 	return s
 }
 

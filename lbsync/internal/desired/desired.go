@@ -54,8 +54,8 @@ type Spec struct {
 	// Published is the service that a member must publish in its tags (see package
 	// agent/service). If empty, only Tags select.
 	Published string
-	// ExactCase is service.Query.Exact for Published. The configuration sets it if another service
-	// has the name in another case, and Spelled if a member has the exact one.
+	// ExactCase means that the case of Published counts, because the configuration can have another
+	// service that differs only in case.
 	ExactCase bool
 	// Tags of the member must all match.
 	Tags []Match
@@ -93,6 +93,14 @@ type Spec struct {
 	Drained map[string]bool
 	// Fenced are the servers of former primaries. They are critical, whatever their members last reported.
 	Fenced []string
+}
+
+// Selects reports whether Published means the instances with this name.
+func (spec Spec) Selects(name string) bool {
+	if spec.ExactCase {
+		return name == spec.Published
+	}
+	return spec.Published != "" && service.Query{Name: spec.Published}.Selects(name)
 }
 
 // Selection identifies the settings that decide which instances become servers.
@@ -213,7 +221,6 @@ func Evaluate(spec Spec, members []api.Member) Result {
 
 // evaluate computes the servers from some members of the index, which are sorted by name.
 func (x *Index) evaluate(spec Spec, candidates []*api.Member) Result {
-	spec = x.spelled(spec)
 	res := Result{Members: x.absence, Alive: x.alive, Unfit: map[string]instance.Ask{}}
 	usedNames := map[string]bool{}
 	for _, candidate := range candidates {
@@ -388,10 +395,9 @@ func offers(spec Spec, m api.Member) ([]service.Instance, error) {
 	}), err
 }
 
-// lacksRoute reports whether the service is for a route that an instance does not claim. The name
-// must be exact even for a role, because another spelling is another owner.
+// lacksRoute reports whether the service is for a route that an instance does not claim.
 func (spec Spec) lacksRoute(i service.Instance) bool {
-	return len(spec.Domains) > 0 && (i.Name != spec.Published || !route.Has(i.Tags, spec.Domains, spec.Route))
+	return len(spec.Domains) > 0 && !route.Has(i.Tags, spec.Domains, spec.Route)
 }
 
 // published returns the instances that the member publishes under the name of the service.
@@ -408,18 +414,21 @@ func published(spec Spec, m api.Member) ([]service.Instance, error) {
 	}
 	instances, err := service.Instances(m.Tags, registered)
 
-	// Keep the instances with this name. As in DNS, Web also matches the service web, and a tag role=Web
-	// does even with ExactCase. But not if an instance of this member has the exact name: both servers
-	// would be named after the member.
+	// Keep the instances with this name. The tag role=Web matches web even where the case counts, but
+	// it yields to an instance of this member that has the exact name.
 	exact := slices.ContainsFunc(instances, func(i service.Instance) bool { return i.Name == name })
 	role := m.Tags["role"]
 	matching := instances[:0]
 	for _, i := range instances {
-		anyCase := (spec.Published != "" && !spec.ExactCase) || i.Name == role
-		if (service.Query{Name: name, Exact: exact || !anyCase}).Selects(i.Name) {
+		selected := spec.Selects(i.Name)
+		if i.Name == role && !slices.ContainsFunc(registered, i.Equal) {
+			selected = !exact && strings.EqualFold(role, name)
+		}
+		if selected || i.Name == name {
 			matching = append(matching, i)
 		}
 	}
+	separateServerNames(matching, name)
 
 	// Invalid tags do not matter if an instance was found, or if members are selected only by tags.
 	if err == nil || len(matching) > 0 || spec.Published == "" {
@@ -432,6 +441,22 @@ func published(spec Spec, m api.Member) ([]service.Instance, error) {
 		return matching, nil
 	}
 	return nil, errors.New(strings.ReplaceAll(err.Error(), "\n", "; "))
+}
+
+// separateServerNames handles a member that has a service in several spellings, each with its name as its
+// ID. All their servers would be named after the member. Under one name, the other spellings count as IDs.
+func separateServerNames(instances []service.Instance, name string) {
+	withoutOwnID := 0
+	for _, i := range instances {
+		if i.ID == i.Name {
+			withoutOwnID++
+		}
+	}
+	if withoutOwnID > 1 {
+		for n := range instances {
+			instances[n].Name = name
+		}
+	}
 }
 
 // tagMismatch returns how the tags of a member differ from those that are required, as a clause.

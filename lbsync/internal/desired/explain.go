@@ -13,7 +13,6 @@ import (
 
 // Explain returns why a member or server gets requests or not, as a clause.
 func Explain(spec Spec, members []api.Member, name string) string {
-	spec = spec.Spelled(members)
 	res := Evaluate(spec, members)
 
 	// Find the member. One of another site can be given as NODE@SITE, or by the name of its server,

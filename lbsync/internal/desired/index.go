@@ -133,7 +133,7 @@ type Changes struct {
 
 // Affect reports whether the result of Evaluate can differ.
 func (c Changes) Affect(spec Spec) bool {
-	return c.roster || len(c.members.of(spec)) > 0 || (len(spec.Tags) > 0 && c.respell(spec))
+	return c.roster || len(c.members.of(spec)) > 0
 }
 
 // Update returns the index of a newer list, and what has changed. x may be nil.

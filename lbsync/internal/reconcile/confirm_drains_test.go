@@ -89,11 +89,11 @@ func TestUpdatesIgnoreOnlyTheTargetThatSaysSo(t *testing.T) {
 	}
 }
 
-// The block web uses the instances of Web, unless some are spelled web. A template that finds Web through
-// service "*" must not confirm their drain in its place.
+// The block web uses the instances of Web, also beside some that are spelled web. A template that finds Web
+// through service "*" must not confirm their drain in its place.
 func TestDrainAwaitsEachSpellingThatSelectsIt(t *testing.T) {
 	t.Parallel()
-	for other, wantDone := range map[string]bool{"Web": false, "web": true} {
+	for _, other := range []string{"Web", "web"} {
 		t.Run(other, func(t *testing.T) {
 			t.Parallel()
 			guard := config.Guard{MinServers: 1, MaxRemoval: 1, AllowEmpty: true}
@@ -132,7 +132,7 @@ func TestDrainAwaitsEachSpellingThatSelectsIt(t *testing.T) {
 					time.Sleep(time.Minute)
 				}
 				drain := api.BalancerQuestion{ID: 1, Node: "a", Service: "Web", Instances: []string{"Web"}}
-				if answer := loop.Answer(drain); answer.Done != wantDone {
+				if answer := loop.Answer(drain); answer.Done {
 					t.Errorf("got %+v", answer)
 				}
 			})

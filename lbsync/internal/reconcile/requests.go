@@ -82,12 +82,11 @@ func (l *Loop) rates(service string, now time.Time) api.BalancerAnswer {
 		}
 
 		allBackendsCount := w.sample.services[s.Name].missing == ""
-		spec := s.Spec.Spelled(l.view.Members)
 		for _, m := range l.view.Members {
 			if m.Site != "" {
 				continue // a member of another site
 			}
-			for server, id := range desired.InstanceIDs(spec, m) {
+			for server, id := range desired.InstanceIDs(s.Spec, m) {
 				// A server can lack counters for two reasons. If every backend of the service
 				// reports counters, the server is in no backend, so its rate is 0. Otherwise it may
 				// be in a backend without counters, so its rate is unknown, and it is left out.

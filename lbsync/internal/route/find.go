@@ -23,6 +23,8 @@ type Rules struct {
 
 	Domains []string         // none without routes
 	Routed  service.Selector // instances whose route tags count
+	// ExactCase has the services whose spellings are separate owners, by their names in lower case.
+	ExactCase map[string]bool
 }
 
 // All selects the services of service "*".
@@ -76,6 +78,7 @@ type survey struct {
 	matching  map[string]bool // services for Rules.All
 	instances map[string]int  // by service
 	claims    map[pair]claimants
+	spellings spellings
 	findings  []Finding
 }
 
@@ -83,16 +86,22 @@ type survey struct {
 // be the result of Resume or Find.
 func (t Table) Find(r Rules, members []api.Member, entries []api.Entry) (Table, []Finding) {
 	s := survey{matching: map[string]bool{}, instances: map[string]int{}, claims: map[pair]claimants{}}
+	s.spellings = spellings{exact: r.ExactCase, first: map[string]string{}}
+	earlier := s.spellings.ofClaims(t)
+	var owners map[string]string
+	if len(r.Domains) > 0 {
+		owners = s.readOwners(r, entries)
+	}
 	for i := range members {
 		s.addMember(r, &members[i])
 	}
 
 	next := Table{Known: true, Services: slices.Sorted(maps.Keys(s.matching))}
 	if len(r.Domains) > 0 {
-		next.Owners = s.readOwners(r, entries)
+		next.Owners = owners
 		next.Backends = t.Backends
 		next.Next = t.Next
-		s.assignBackends(t.Claims, &next)
+		s.assignBackends(earlier, &next)
 		s.judgeClaims(next)
 		if next.Next-1 > slices.Max(next.Backends) {
 			next = next.withNewSpares() // the only change that needs a reload
@@ -116,12 +125,16 @@ func (s *survey) addMember(r Rules, m *api.Member) {
 	}
 	instances, _ := service.Instances(m.Tags, m.Registered) // the agent reports invalid tags
 	for _, i := range instances {
-		s.instances[i.Name]++
 		if r.All != nil && (i.Port != 0 || r.All.Portless) && r.All.Match.Matches(m.Node(), i) {
 			s.addService(i.Name)
 		}
-		if len(r.Domains) > 0 && r.Routed.Matches(m.Node(), i) {
-			s.addClaims(i.Name, Tags(i.Tags, r.Domains), m.Status == api.StatusAlive)
+		if len(r.Domains) == 0 {
+			continue
+		}
+		name := s.spellings.of(i.Name)
+		s.instances[name]++
+		if r.Routed.Matches(m.Node(), i) {
+			s.addClaims(name, Tags(i.Tags, r.Domains), m.Status == api.StatusAlive)
 		}
 	}
 }
@@ -183,7 +196,7 @@ func (s *survey) readOwners(r Rules, entries []api.Entry) map[string]string {
 		if !namePattern.MatchString(owner) {
 			owner = ""
 		}
-		owners[route] = owner
+		owners[route] = s.spellings.of(owner)
 	}
 	return owners
 }

@@ -16,15 +16,10 @@ type InstanceFilter struct {
 	Draining bool             // include draining instances
 }
 
-// query returns which services the name of the filter means among all members of a view.
-func (f InstanceFilter) query(members []Member) service.Query {
-	spells := func(m Member) bool { return service.Spells(f.Name, m.Tags, m.Services) }
-	return service.Query{Name: f.Name, Exact: slices.ContainsFunc(members, spells)}
-}
-
 // instances returns one Member for each selected instance, so a member can appear several times.
 // The result is never nil.
-func (f InstanceFilter) instances(members []Member, named service.Query) []Member {
+func (f InstanceFilter) instances(members []Member) []Member {
+	named := service.Query{Name: f.Name}
 	f.Name = "" // named compares it
 	var candidates []service.Candidate
 	var owners []Member // owners[n] has the instance candidates[n]

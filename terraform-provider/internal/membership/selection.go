@@ -52,7 +52,7 @@ func (f Filter) Select(members []Member) []Member {
 		}
 	}
 	if f.Instance != nil {
-		return f.Instance.instances(selected, f.Instance.query(members))
+		return f.Instance.instances(selected)
 	}
 	return selected
 }

@@ -38,7 +38,7 @@ func newServiceDataSource() datasource.DataSource {
 	attributes := instanceArgumentAttributes()
 	attributes["name"] = schema.StringAttribute{
 		Required:            true,
-		MarkdownDescription: "Name of the service, such as `web`. Its case counts only if a member has this exact spelling.",
+		MarkdownDescription: "Name of the service, such as `web`. It is not case-sensitive.",
 		Validators:          []validator.String{stringvalidator.LengthAtLeast(1)},
 	}
 	attributes["failover"] = schema.BoolAttribute{

@@ -120,7 +120,7 @@ func TestRegisteredServices(t *testing.T) {
 	}
 }
 
-func TestCaseOfAServiceCountsOnlyIfAMemberHasTheExactName(t *testing.T) {
+func TestCaseOfAServiceIsIgnored(t *testing.T) {
 	t.Parallel()
 	cluster := agenttest.Cluster(t, "n", 2, func(i int, cfg *agent.Config) {
 		cfg.Tags = []map[string]string{{"zone": "a", "svc:Web": "80"}, {"svc:web": "81", "svc:DB": "83", "svc:db": "84"}}[i]
@@ -130,8 +130,8 @@ func TestCaseOfAServiceCountsOnlyIfAMemberHasTheExactName(t *testing.T) {
 
 	s := serveAt(t, text(cluster[0].RPCAddr()))
 	s.reads("gossip_service", `"name": "orderapi"`, attributes{"total": "1", "instances.0.service": "OrderApi"})
-	s.reads("gossip_service", `"name": "web"`, attributes{"total": "1", "instances.0.port": "81"})
-	s.reads("gossip_service", `"name": "Web"`, attributes{"total": "1", "instances.0.port": "80"})
-	s.reads("gossip_service", `"name": "web", "tags": {"zone": "a"}`, attributes{"total": "0"})
-	s.reads("gossip_service", `"name": "db"`, attributes{"total": "1", "instances.0.port": "84"})
+	s.reads("gossip_service", `"name": "web"`, attributes{"total": "2"})
+	s.reads("gossip_service", `"name": "Web"`, attributes{"total": "2"})
+	s.reads("gossip_service", `"name": "web", "tags": {"zone": "a"}`, attributes{"total": "1", "instances.0.port": "80"})
+	s.reads("gossip_service", `"name": "db"`, attributes{"total": "2"})
 }

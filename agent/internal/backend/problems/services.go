@@ -1,6 +1,7 @@
 package problems
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"net/netip"
@@ -15,14 +16,20 @@ import (
 )
 
 // Instances returns the instances on members that have not left, by service and sorted by member.
+// A service with several spellings has that of its first instance.
 func Instances(members []api.Member) map[string][]service.Decision {
 	all := service.SelectEach(api.Candidates(members, service.Selector{}))
 	slices.SortStableFunc(all, func(a, b service.Decision) int { return strings.Compare(a.Node.Name, b.Node.Name) })
 	instances := map[string][]service.Decision{}
+	spellings := map[string]string{} // by the name in lower case
 	for _, d := range all {
-		if d.Node.Status != api.StatusLeft {
-			instances[d.Instance.Name] = append(instances[d.Instance.Name], d)
+		if d.Node.Status == api.StatusLeft {
+			continue
 		}
+		lower := strings.ToLower(d.Instance.Name)
+		name := cmp.Or(spellings[lower], d.Instance.Name)
+		spellings[lower] = name
+		instances[name] = append(instances[name], d)
 	}
 	return instances
 }

@@ -32,8 +32,8 @@ func (l *List) addUnchecked(members []api.Member, instances map[string][]service
 	for _, name := range slices.Sorted(maps.Keys(instances)) {
 		// An instance that its host has not registered comes from a tag.
 		var hosts []string
-		hasName := func(i service.Instance) bool { return i.Name == name }
 		for _, d := range instances[name] {
+			hasName := func(i service.Instance) bool { return i.Name == d.Instance.Name }
 			if d.Traffic != service.TrafficNone && !slices.ContainsFunc(registered[d.Node.Name], hasName) {
 				hosts = append(hosts, d.Node.Name)
 			}

@@ -28,7 +28,7 @@ type MemberService struct {
 // DecideServices returns the instances of a service, or with an empty name all, sorted by member.
 func DecideServices(members []api.Member, name string) []MemberService {
 	list := []MemberService{}
-	candidates := api.Candidates(members, service.Selector{Name: name, FoldCase: !isSpelled(members, name)})
+	candidates := api.Candidates(members, service.Selector{Name: name, FoldCase: true})
 	for _, d := range service.SelectEach(candidates) {
 		list = append(list, MemberService{
 			Node:       d.Node.Name,
@@ -42,11 +42,6 @@ func DecideServices(members []api.Member, name string) []MemberService {
 	}
 	slices.SortStableFunc(list, func(a, b MemberService) int { return strings.Compare(a.Node, b.Node) })
 	return list
-}
-
-// isSpelled is service.Query.Exact.
-func isSpelled(members []api.Member, name string) bool {
-	return slices.ContainsFunc(members, func(m api.Member) bool { return service.Spells(name, m.Tags, m.Registered) })
 }
 
 // HostText returns the name of the member or of the external node.

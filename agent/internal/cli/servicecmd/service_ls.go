@@ -79,7 +79,7 @@ are Service, ID, Address, Port, Tags, Meta, Status, State and Traffic, and with 
 						if err != nil {
 							return nil, "", err
 						}
-						if matches && (name == "" || s.Name == name) {
+						if matches && (name == "" || strings.EqualFold(s.Name, name)) {
 							shown = append(shown, s)
 						}
 					}
@@ -111,14 +111,15 @@ func checkServiceScope(ctx context.Context, cl *client.Client, datacenter string
 // the list has the instances of all members, and not only those of the agent.
 func noInstanceText(ctx context.Context, cl *client.Client, name string, list []describe.MemberService, all bool) string {
 	names := lookup.ServiceNames(list)
-	if name == "" || slices.Contains(names, name) {
+	named := func(other string) bool { return strings.EqualFold(other, name) }
+	if name == "" || slices.ContainsFunc(names, named) {
 		return "no instance matches the filter"
 	}
 	if all {
 		return fmt.Sprintf("there is no service %q%s", name, flags.Suggest(name, names))
 	}
 	names = append(names, lookup.AnyServiceNames(ctx, cl, "")...)
-	if slices.Contains(names, name) {
+	if slices.ContainsFunc(names, named) {
 		return fmt.Sprintf("%q runs only on other hosts; see '%s'",
 			name, suggest.Command("gossip service ls -all", phrase.Argument(name, "NAME")))
 	}

@@ -134,7 +134,7 @@ func addressWarnings(ctx context.Context, cl *client.Client, members []api.Membe
 	for _, m := range members {
 		host, _ := netip.AddrFromSlice(m.Addr) // none for an external node with a host name
 		for _, i := range m.Registered {
-			if i.Name == name && !m.External && view.HostOnly(host, &i) {
+			if strings.EqualFold(i.Name, name) && !m.External && view.HostOnly(host, &i) {
 				warnings = append(warnings, fmt.Sprintf(
 					"%s on %s has a loopback address, so only clients on that host can use it", i.ID, m.Name))
 			}

@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/gossip/gossip/agent/agenttest/situation"
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/backend/problems"
 	"github.com/gossip/gossip/agent/internal/cli/describe"
 	"github.com/gossip/gossip/agent/internal/cli/output"
 	"github.com/gossip/gossip/agent/service"
@@ -33,5 +35,29 @@ func TestSituations(t *testing.T) {
 				t.Errorf("%s: got %q and %q, want %+v", s.Name, got.StatusText(), why[i], want)
 			}
 		}
+	}
+}
+
+func TestWhyIgnoresTheCaseOfAService(t *testing.T) {
+	t.Parallel()
+	host := func(node, name string, status service.Status) api.Member {
+		i := service.Instance{ID: name, Name: name, Weight: 1, Status: status, KeepCritical: status == service.Critical}
+		return api.Member{Name: node, Status: api.StatusAlive, Registered: []service.Instance{i}}
+	}
+	members := []api.Member{
+		host("a", "Web", service.Passing), host("b", "Web", service.Passing), host("c", "web", service.Critical),
+	}
+
+	for _, name := range []string{"web", "Web", "WEB"} {
+		var got []string
+		for _, s := range describe.DecideServices(members, name) {
+			got = append(got, s.Node+"="+string(s.Traffic))
+		}
+		if strings.Join(got, " ") != "a=active b=active c=none" {
+			t.Errorf("%s: got %q", name, got)
+		}
+	}
+	if listed := problems.Instances(members); len(listed) != 1 || len(listed["Web"]) != 3 {
+		t.Errorf("status lists %v", listed)
 	}
 }

@@ -112,7 +112,7 @@ func (c *conn) filterMembers(_ uint64, req api.MembersFilteredRequest) answer {
 	}
 	snap, _ := source()
 
-	f, err := newMemberFilter(req, snap)
+	f, err := newMemberFilter(req)
 	if err != nil {
 		// Serf closes the connection here, but its clients also accept an error.
 		c.srv.cfg.Logger.Warn(err.Error())
@@ -178,10 +178,8 @@ type tagFilter struct {
 	expr *regexp.Regexp
 }
 
-func newMemberFilter(req api.MembersFilteredRequest, snap *view.Snapshot) (f memberFilter, err error) {
-	if req.Service != "" {
-		f.service = snap.Query(req.Service)
-	}
+func newMemberFilter(req api.MembersFilteredRequest) (f memberFilter, err error) {
+	f.service = service.Query{Name: req.Service}
 	if req.Name != "" {
 		if f.name, err = wholeMatch(req.Name); err != nil {
 			return f, err

@@ -40,11 +40,6 @@ func (s *session) targets(r *http.Request) (any, error) {
 		return nil, errors.New(c.Distrust())
 	}
 
-	var wanted []service.Query
-	for _, name := range names {
-		wanted = append(wanted, snap.Query(name))
-	}
-
 	groups := []targetGroup{}
 	for _, m := range snap.Nodes() {
 		if m.Status == view.StatusLeft || m.Status == view.StatusNone {
@@ -52,8 +47,8 @@ func (s *session) targets(r *http.Request) (any, error) {
 		}
 		services, _ := m.Instances() // the DNS server logs tags that cannot be read
 		for _, i := range services {
-			selects := func(q service.Query) bool { return q.Selects(i.Name) }
-			named := len(wanted) == 0 || slices.ContainsFunc(wanted, selects)
+			selects := func(name string) bool { return service.Query{Name: name}.Selects(i.Name) }
+			named := len(names) == 0 || slices.ContainsFunc(names, selects)
 			tagged := service.Selector{Tags: tags}.Matches(service.Node{}, i)
 			if !named || !tagged || i.Port == 0 {
 				continue

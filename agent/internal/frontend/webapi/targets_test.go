@@ -20,6 +20,7 @@ func TestTargetsByTag(t *testing.T) {
 		{ID: "db", Name: "db", Port: 82, Tags: []string{"metrics"}},
 		{ID: "jobs", Name: "jobs", Tags: []string{"metrics"}}, // without a port
 		{ID: "web", Name: "web", Port: 83},
+		{ID: "web-2", Name: "Web", Port: 84},
 	}
 	cfg.members.SetAssessor(synced{})
 	cfg.members.Publish([]*view.Member{one})
@@ -30,6 +31,7 @@ func TestTargetsByTag(t *testing.T) {
 		"tag=metrics":                        "api db",
 		"tag=metrics&tag=eu":                 "api",
 		"tag=metrics&service=db&service=web": "db",
+		"service=web":                        "Web web",
 		"tag=other":                          "",
 		"tag=":                               refused,
 		"service=web&tag=":                   refused,
@@ -51,5 +53,22 @@ func TestTargetsByTag(t *testing.T) {
 		if got := strings.Join(names, " "); got != want {
 			t.Errorf("%s: got %q, want %q", query, got, want)
 		}
+	}
+}
+
+// The page shows the traffic that DNS gives: a backup waits behind an instance in another case.
+func TestTrafficIgnoresTheCaseOfAService(t *testing.T) {
+	t.Parallel()
+	one := testMember("n1", view.StatusAlive)
+	one.Registered = []service.Instance{
+		{ID: "a", Name: "Web", Weight: 1, Status: service.Passing},
+		{ID: "b", Name: "web", Weight: 1, Status: service.Passing, Priority: 1},
+	}
+	got := map[string]service.Traffic{}
+	for _, i := range newTraffic(&view.Snapshot{Members: []*view.Member{one}}, nil).view().Members[0].Services {
+		got[i.ID] = i.Traffic
+	}
+	if got["a"] != service.TrafficActive || got["b"] != service.TrafficBackup {
+		t.Errorf("got %v", got)
 	}
 }

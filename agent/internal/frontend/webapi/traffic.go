@@ -18,7 +18,7 @@ type traffic struct {
 	snap     *view.Snapshot
 	versions map[string]string // by member
 	nodes    map[string]*node
-	services map[string]map[*offer]bool
+	services map[string]map[*offer]bool // by offerID.service
 
 	// What has happened since the last change was taken.
 	changed                  map[string]*node
@@ -39,6 +39,9 @@ type node struct {
 
 // offerID has the name, because the instance of a tag can have the ID of a registered one.
 type offerID struct{ name, id string }
+
+// service returns the name in lower case, because all spellings share the traffic.
+func (id offerID) service() string { return strings.ToLower(id.name) }
 
 // offer is an instance on a node.
 type offer struct {
@@ -99,9 +102,9 @@ func (t *traffic) remove(n *node, undecided map[string]bool) {
 }
 
 func (t *traffic) withdraw(n *node, id offerID, undecided map[string]bool) {
-	delete(t.services[id.name], n.offers[id])
+	delete(t.services[id.service()], n.offers[id])
 	delete(n.offers, id)
-	undecided[id.name] = true
+	undecided[id.service()] = true
 	n.whole = true
 }
 
@@ -131,7 +134,7 @@ func (t *traffic) update(m *view.Member, mark view.Mark, undecided map[string]bo
 		}
 		o.Instance.Instance = i
 		t.noteChange(o)
-		undecided[i.Name] = true
+		undecided[id.service()] = true
 	}
 
 	if len(n.offers) > len(instances) {
@@ -159,10 +162,10 @@ func (t *traffic) addOffer(n *node, id offerID) *offer {
 	o := &offer{node: n}
 	n.offers[id] = o
 	n.whole = true
-	if t.services[id.name] == nil {
-		t.services[id.name] = map[*offer]bool{}
+	if t.services[id.service()] == nil {
+		t.services[id.service()] = map[*offer]bool{}
 	}
-	t.services[id.name][o] = true
+	t.services[id.service()][o] = true
 	return o
 }
 

@@ -72,7 +72,7 @@ func (b *Balancers) Parts(name string) (parts []Part) {
 		}
 
 		for _, announced := range announcementOf(b.cfg.Store.Get(key)).Parts {
-			if !b.selects(announced.Service, name) {
+			if !strings.EqualFold(announced.Service, name) {
 				continue
 			}
 			announced.Service = name // as the instances spell it

@@ -54,7 +54,7 @@ func (b *Balancers) Rings() (r Rings) {
 func (b *Balancers) ownSpelling(announced string) string {
 	if self, listed := b.cfg.View.Load().Member(b.cfg.Self); listed {
 		for _, i := range self.Registered {
-			if b.selects(announced, i.Name) {
+			if (service.Query{Name: announced}).Selects(i.Name) {
 				return i.Name
 			}
 		}

@@ -92,7 +92,7 @@ func TestDrainFailsAtOnceIfARingIgnoresIt(t *testing.T) {
 	}
 }
 
-// A load balancer for www also uses WWW, unless a member has www.
+// A load balancer for www also uses WWW, even if a member has www.
 func TestLoadBalancerOfAServiceInAnotherCase(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t)
@@ -106,21 +106,18 @@ func TestLoadBalancerOfAServiceInAnotherCase(t *testing.T) {
 		}
 
 		own := service.Instance{ID: "WWW", Name: "WWW", Tags: []string{"eu"}}
-		for _, tt := range []struct {
-			tags map[string]string
-			used bool
-		}{{nil, true}, {map[string]string{"svc:www": "80"}, false}} {
+		for _, tags := range []map[string]string{nil, {"svc:www": "80"}} {
 			r.view.Publish([]*view.Member{
 				{Name: "lb", Status: view.StatusAlive, Registered: []service.Instance{own}},
-				{Name: "web", Status: view.StatusAlive, Tags: tt.tags},
+				{Name: "web", Status: view.StatusAlive, Tags: tags},
 			})
 
 			asked := len(r.lb.Hosts("WWW")) == 1
 			parts := r.lb.Parts("WWW")
 			inPart := len(parts) == 1 && parts[0].Has(service.Candidate{Instance: own})
 			_, onRing := r.lb.Rings().KeysMoveAfter(own)
-			if asked != tt.used || inPart != tt.used || onRing != tt.used {
-				t.Errorf("with the tags %v: asked %t, in the part %t, on the ring %t", tt.tags, asked, inPart, onRing)
+			if !asked || !inPart || !onRing {
+				t.Errorf("with the tags %v: asked %t, in the part %t, on the ring %t", tags, asked, inPart, onRing)
 			}
 		}
 	})

@@ -58,9 +58,8 @@ func (b *Balancers) Routes() (list []api.BalancerRoute) {
 
 // RoutesOf returns the routes that lead to a service, sorted.
 func (b *Balancers) RoutesOf(service string) (routes []string) {
-	service = b.spelling(service)
 	for _, r := range b.Routes() {
-		if r.Service == service {
+		if strings.EqualFold(r.Service, service) {
 			routes = append(routes, r.Route)
 		}
 	}
