@@ -102,6 +102,10 @@ func (f front) takeOver(writer, b *build, options string) (stop func()) {
 	stop = f.start(b)
 	f.init(b, options).ok(f.t)
 	f.await(surface{"status": "200"})
+	records, _ := filepath.Glob(f.dir + "/conf.d/.lbsync.*.init")
+	if b == tree && writer.since("0.5.0") && len(records) != 1 { // a site of 0.4.0 counts as the user's
+		f.t.Errorf("a repeated init leaves the records %q", records)
+	}
 	if repairs := !writer.since("0.11.0") && (options == "" || options == "-mode=grpc"); repairs {
 		f.init(b, options).ok(f.t, "Nothing to change")
 	} else {

@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"maps"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -146,7 +147,14 @@ func TestAddressOfTCPFrontend(t *testing.T) {
 	// The frontend of 0.10.0 stays, until init gets an address.
 	s.editMain(`bind 0\.0\.0\.0:6379`, "bind :6379")
 	s.daemon()
-	s.unchanged(exitOK, "Nothing to change", tcp(":6379"))
+	before := s.files()
+	r := tcp(":6379")()
+	after := s.files()
+	record := filepath.Join(s.etc, "conf.d/.lbsync.cfg.init")
+	after[record] = before[record]
+	if !strings.Contains(r.stdout, "Nothing to change") || r.code != exitOK || !maps.Equal(before, after) {
+		t.Errorf("got %+v, and the files %q", r, after)
+	}
 	s.leaks("-listen 0.0.0.0:6379")
 	s.serves(tcp(cloudIP+":6379")(), "web", cloudIP+":6379")
 	s.awaitStatus("", "-check")

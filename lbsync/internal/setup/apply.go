@@ -38,6 +38,14 @@ func (r *run) apply(ctx context.Context) error {
 		}
 		r.onFailure(func() error { return r.systemctl(context.WithoutCancel(ctx), "disable", u.name) })
 	}
+	return r.finish()
+}
+
+// finish records that the load balancer has loaded its files, and what init has written there.
+func (r *run) finish() error {
+	if err := r.written.save(); err != nil {
+		return fmt.Errorf("cannot save %s: %w", r.written.path, err)
+	}
 	return remove(r.unloadedMarker())
 }
 

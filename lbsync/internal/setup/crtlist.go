@@ -38,6 +38,19 @@ func (f facts) listed(list change, host string) keyPair {
 	return keyPair{chain, cmp.Or(f.linkTarget(path+".key"), chain)}
 }
 
+// withCertificates returns a frontend with the certificates that its crt-list has now.
+func (f facts) withCertificates(fe frontend) frontend {
+	var list change
+	if fe.crtList != "" {
+		list, _ = readForEdit(f.files, fe.crtList) // the check of HAProxy reports an error
+	}
+	fe.routes = slices.Clone(fe.routes)
+	for i, r := range fe.routes {
+		fe.routes[i].cert = f.listed(list, r.host)
+	}
+	return fe
+}
+
 // linkTarget returns "" if the path is no symbolic link.
 func (f facts) linkTarget(path string) string {
 	target, _ := fs.ReadLink(f.files, inFS(path))

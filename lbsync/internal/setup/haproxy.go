@@ -29,6 +29,8 @@ type haproxyPlanner struct {
 	env  environment
 	argv []string // of the next start
 	main change
+
+	wroteFrontend bool // the request has added or changed one
 }
 
 // planHAProxy plans the changes that add the service to HAProxy, or remove it. It writes nothing.
@@ -67,7 +69,7 @@ func planHAProxy(f facts) (*plan, error) {
 		}
 		return names
 	}
-	steps := []func() error{h.addBackend, h.checkMode, h.addStreamLimits, h.addFrontend, h.addFile}
+	steps := []func() error{h.addBackend, h.checkMode, h.addStreamLimits, h.addFrontend, h.renewFrontend, h.addFile}
 	if f.Remove {
 		steps = []func() error{h.removeBackend}
 	}
@@ -81,6 +83,9 @@ func planHAProxy(f facts) (*plan, error) {
 		h.warn("haproxy %s; %s", config.NoMasterText([]string{h.Service}), config.NoMasterRemedy)
 	}
 
+	if !f.Remove {
+		h.recordBlocks(f, h.backendBlocks())
+	}
 	h.balancer = append(slices.Clone(h.env.files), h.main)
 	h.check = h.checkConfig
 	return &h.plan, nil
@@ -339,32 +344,32 @@ func (h *haproxyPlanner) removeBackend() error {
 		return err
 	}
 
-	// Only an unedited block is removed, so list each form that a version of init may have written.
-	r := h.Request
-	defaults := h.inheritedDefaults(h.generated.path)
-	reset, _ := resetChecks(r, defaults) // after this error, init would not have written a block
-	forms := []string{earlierBackendBlock(r, reset), renewedBackendBlock(r, reset)}
-	for _, mode := range []string{modeHTTP, modeTCP, modeGRPC} {
-		r.Mode = mode
-		for _, keepalive := range keepalivesOf(mode) {
-			if block, err := backendBlock(r, defaults, keepalive); err == nil {
-				forms = append(forms, block)
-				if mode == modeGRPC {
-					forms = append(forms, h.withoutReuse(block))
-				}
-			}
-		}
-	}
-	for _, mode := range []string{modeHTTP, modeTCP} {
-		r.Mode = mode
-		if block, err := shortTimeoutBackendBlock(r, defaults); err == nil {
-			forms = append(forms, block)
-		}
-	}
 	if len(users) == 0 {
 		h.removeStreamLimits()
 	}
-	return h.removeFromConfig(h.facts, t, forms, users)
+	earlier := earlierBackendBlocks(h.Request, h.inheritedDefaults(h.generated.path))
+	return h.removeFromConfig(h.facts, t, append(h.backendBlocks(), earlier...), users)
+}
+
+// backendBlocks returns the blocks that this version writes for the backend, in any mode and for any
+// HAProxy.
+func (h *haproxyPlanner) backendBlocks() (blocks []string) {
+	r := h.Request
+	defaults := h.inheritedDefaults(h.generated.path)
+	for _, mode := range []string{modeHTTP, modeTCP, modeGRPC} {
+		r.Mode = mode
+		for _, keepalive := range keepalivesOf(mode) {
+			block, err := backendBlock(r, defaults, keepalive)
+			if err != nil {
+				return nil // init writes no block with these defaults
+			}
+			blocks = append(blocks, block)
+			if mode == modeGRPC {
+				blocks = append(blocks, h.withoutReuse(block))
+			}
+		}
+	}
+	return blocks
 }
 
 // fileBlock returns the file block of a new target. The default check reads only the main file,

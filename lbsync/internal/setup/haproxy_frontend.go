@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"net/netip"
-	"slices"
 	"strings"
 
 	"github.com/gossip/gossip/lbsync/internal/haproxy/conf"
@@ -28,7 +27,31 @@ type frontend struct {
 	barePort   bool // it is for TCP or gRPC, and listens on all addresses although the user has named none
 	legacy     bool // it has the form of version 0.5.0
 	span       span // in the main file
+	origin     origin
 }
+
+// options returns what the record stores. A field that text uses must be here.
+func (fe *frontend) options() options {
+	return options{
+		"mode":       &fe.mode,
+		"listen":     &fe.plain,
+		"listen_tls": &fe.tls,
+		"bare_port":  &fe.barePort,
+		"routes":     (*storedRoutes)(&fe.routes),
+		"fallback":   &fe.fallback,
+		"named":      &fe.named,
+		"trusted":    &fe.trusted,
+		"passes":     &fe.passes,
+		"crt_list":   &fe.crtList,
+		"map":        &fe.routeMap,
+		"tcplog":     &fe.tcplog,
+		"idle_close": &fe.idleClose,
+	}
+}
+
+// key and localKey name the frontend and its local backend in the record.
+func (fe frontend) key() string      { return "frontend " + fe.name }
+func (fe frontend) localKey() string { return "local " + fe.name }
 
 const (
 	setHost = "set-var(txn.host)"
@@ -63,12 +86,9 @@ func (fe frontend) mark() string {
 	return markOf(fe.passes)
 }
 
-// text returns the section as init writes it, without edits of the user.
+// text returns the section as init writes it, without edits of the user. To change it, raise
+// currentForm, and keep no old lines: existing frontends get the difference at their next init.
 func (fe frontend) text() string {
-	if fe.legacy {
-		return fe.earlierText()
-	}
-
 	var b strings.Builder
 	line := func(format string, args ...any) { fmt.Fprintf(&b, "    "+format+"\n", args...) }
 	fmt.Fprintf(&b, "%s\nfrontend %s\n", fe.mark(), fe.name)
@@ -182,7 +202,7 @@ func (fe frontend) bindLines(list []netip.AddrPort, options string) (lines strin
 
 // frontends returns the frontends that init has written into a file. It recognises them by the
 // comment above their heading. Those of version 0.5.0 count only without edits.
-func (f facts) frontends(main change) (all []frontend) {
+func (f facts) frontends(main change, rec initRecord) (all []frontend) {
 	lines := main.lines()
 	for _, s := range conf.Parse(string(main.next)) {
 		if s.Kind != "frontend" || len(s.Lines) == 0 {
@@ -198,82 +218,41 @@ func (f facts) frontends(main change) (all []frontend) {
 			continue
 		}
 
-		fe := f.readFrontend(s)
-		fe.span = span{head - 1, s.Lines[len(s.Lines)-1].Number}
-		switch comment := lines[head-1]; {
-		case sameLine(comment, grpcMark):
-			fe.mode = modeGRPC
-		case sameLine(comment, passingMark) && s.Has("acl", "private_peer"):
-			fe.passes = passPrivate
-		case sameLine(comment, passingMark):
-			fe.passes = passAll
+		inFile := readFrontend(lines[head-1], s)
+		inFile.span = span{head - 1, s.Lines[len(s.Lines)-1].Number}
+		fe := f.withCertificates(inFile.recall(rec))
+		fe.origin.unrecorded = f.withCertificates(inFile).unrecordedText()
+		if !fe.legacy || (fe.fallback != "" && len(fe.edits(main)) == 0) {
+			all = append(all, fe)
 		}
-		fe.barePort = fe.mode != modeHTTP && slices.ContainsFunc(s.Lines, bindsBarePort)
-		fe.legacy = !sameLine(lines[head-1], fe.mark())
-		if fe.legacy {
-			fe.passes = passAll
-			unedited := fe.fallback != "" && len(main.edits(fe.span, fe.text())) == 0
-			if !unedited {
-				continue
-			}
-		}
-		all = append(all, fe)
 	}
 	return all
 }
 
-// bindsBarePort reports whether a line is "bind :PORT", and names no interface either. For TCP and
-// gRPC, that exposes a service by accident, while "bind 0.0.0.0:PORT" records the user's choice.
-func bindsBarePort(l conf.Line) bool {
-	return l.Is("bind") && len(l.Words) > 1 && strings.LastIndex(l.Words[1], ":") == 0 && !slices.Contains(l.Words, "interface")
+// recall returns a frontend that was read from its lines, with the options and the text of its record.
+func (fe frontend) recall(rec initRecord) frontend {
+	w, ok := rec.get(fe.key())
+	sections := conf.Parse(w.Text)
+	if !ok || fe.legacy || len(sections) != 1 {
+		return fe
+	}
+
+	inText := readFrontend(linesOf(w.Text)[0], sections[0])
+	written := fe
+	now := fe
+	if !written.options().set(w.Options) || !now.options().set(w.withEdits(inText.options(), fe.options())) {
+		return fe
+	}
+	now.origin = origin{recorded: w.Text, rerendered: written.text()}
+	return now
 }
 
-// readFrontend is the reverse of frontend.text: it reads the settings back from a section, and the
-// certificates from its crt-list. It ignores lines of other forms, which the user has added.
-func (f facts) readFrontend(s conf.Section) frontend {
-	fe := frontend{
-		name:      s.Name,
-		named:     s.Has("http-request", setHost),
-		mode:      modeHTTP,
-		tcplog:    s.Has("option", "tcplog"),
-		idleClose: s.Has(strings.Fields(idleClose)...),
+// base returns the lines that init has written into the section.
+func (fe frontend) base(main change) string {
+	if fe.legacy {
+		return fe.origin.unrecorded
 	}
-	if s.Has("mode", modeTCP) {
-		fe.mode = modeTCP
-	}
-
-	for _, l := range s.Lines {
-		at := conf.Binds([]conf.Section{{Lines: []conf.Line{l}}}) // empty unless this is a bind line
-		switch w := l.Words; {
-		case len(w) < 2 || w[1] == fe.localBackend():
-			// Lines without arguments, and rules for the local backend, hold no setting.
-		case l.Is("bind") && isOwnList(option(w, "crt-list")):
-			fe.tls = append(fe.tls, at...)
-			fe.crtList = option(w, "crt-list")
-		case l.Is("bind") && !slices.Contains(w, "ssl"):
-			fe.plain = append(fe.plain, at...)
-		case l.Is("acl", "trusted_proxy", "src"):
-			fe.trusted = union(fe.trusted, w[3:])
-		case len(w) == 6 && l.Is("acl", "route_domain"):
-			fe.routes = append(fe.routes, route{host: domainPrefix + w[5], backend: routesName})
-		case len(w) > 2 && l.Is("http-request", "set-var("+routeVariable+")") && mapOfRule.MatchString(w[2]):
-			fe.routeMap = mapOfRule.FindStringSubmatch(w[2])[1]
-		case l.Is("default_backend"):
-			fe.fallback = w[1]
-		case len(w) > 7 && l.Is("use_backend", w[1], "if", "{", "var(txn.host)", "-m", "str"):
-			// Only the last rule for a host name is from init. The user has added any rule before
-			// it, to send some paths elsewhere.
-			host := w[7]
-			fe.routes = slices.DeleteFunc(fe.routes, func(r route) bool { return r.host == host })
-			fe.routes = append(fe.routes, route{host: host, backend: w[1]})
-		}
-	}
-
-	if fe.crtList != "" {
-		list, _ := readForEdit(f.files, fe.crtList) // the check of HAProxy reports an error
-		for i, r := range fe.routes {
-			fe.routes[i].cert = f.listed(list, r.host)
-		}
-	}
-	return fe
+	return fe.origin.base(main, fe.span, fe.text())
 }
+
+func (fe frontend) edits(main change) []string { return main.edits(fe.span, fe.base(main)) }

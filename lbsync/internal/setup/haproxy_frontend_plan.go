@@ -82,13 +82,45 @@ func (h *haproxyPlanner) addFrontend() error {
 	// Write the frontend. With host names, it also needs the local backend, which leads to certbot.
 	if !exists {
 		h.main.add(next.text())
-	} else if err := h.main.merge(old.span, old.text(), next.text()); err != nil {
+		h.recordFrontend(next)
+	} else if err := h.rewriteFrontend(old, next); err != nil {
 		return err
 	}
 	if next.named && !hasBackend(sections, next.localBackend()) {
 		h.main.add(next.localText(h.certbotPort, h.mainDefaults()))
 	}
 	return h.listCertificates(old, next)
+}
+
+// rewriteFrontend changes the lines of init in the section of old to those of next, and records them.
+func (h *haproxyPlanner) rewriteFrontend(old, next frontend) error {
+	base := old.base(h.main)
+	text := next.text()
+	h.recordFrontend(next)
+	if base == text {
+		return nil
+	}
+	return h.main.merge(old.span, base, text)
+}
+
+func (h *haproxyPlanner) recordFrontend(fe frontend) {
+	h.written.put(fe.key(), fe.text(), fe.options())
+	h.wroteFrontend = true
+}
+
+// renewFrontend gives the frontend at the requested address the current form and a record, even if
+// the request changes none of its options.
+func (h *haproxyPlanner) renewFrontend() error {
+	for _, fe := range h.frontends(h.main, h.written) {
+		if !slices.Contains(fe.plain, h.at) || fe.legacy {
+			continue
+		}
+		h.written.putFound(fe.localKey(), h.main, fe.localText(h.certbotPort, h.mainDefaults()))
+		if !h.wroteFrontend { // otherwise it is current, and its new certificates are not listed yet
+			return h.rewriteFrontend(fe, fe)
+		}
+	}
+	return nil
 }
 
 // adaptFrontend adapts the settings of an existing frontend to its new routes in next. It warns the
@@ -135,7 +167,7 @@ func (h *haproxyPlanner) mainDefaults() conf.Section {
 // sharableFrontend returns the frontend that init has written for the requested address, if the
 // service can share it. Only HTTP services can share a frontend.
 func (h *haproxyPlanner) sharableFrontend() (frontend, bool) {
-	for _, fe := range h.frontends(h.main) {
+	for _, fe := range h.frontends(h.main, h.written) {
 		if slices.Contains(fe.plain, h.at) && fe.mode == modeHTTP && h.backendMode == modeHTTP {
 			return fe, true
 		}
@@ -152,7 +184,7 @@ func addressChoices(port uint16) string {
 // and the port of the request, without an address.
 func (h *haproxyPlanner) frontendWithBarePort() (frontend, bool) {
 	all := netip.AddrPortFrom(netip.IPv4Unspecified(), h.at.Port())
-	for _, fe := range h.frontends(h.main) {
+	for _, fe := range h.frontends(h.main, h.written) {
 		if fe.barePort && fe.fallback == h.Name && slices.Contains(fe.plain, all) {
 			return fe, true
 		}
@@ -173,7 +205,7 @@ func (h *haproxyPlanner) setAddress(old frontend) error {
 		h.note("%s no longer accepts connections on other addresses than %s.", h.Name, h.at)
 	}
 	next.barePort = false
-	return h.main.merge(old.span, old.text(), next.text())
+	return h.rewriteFrontend(old, next)
 }
 
 // newFrontend returns a frontend for the requested address, with a free name and no routes. It
@@ -219,13 +251,13 @@ func sectionBinding(sections []conf.Section, list []netip.AddrPort) (conf.Sectio
 // stay.
 func (h *haproxyPlanner) removeRoutes() error {
 	var routes []route
-	var unusedLocalBackends []string
-	for _, old := range slices.Backward(h.frontends(h.main)) { // a change moves the lines after it
+	var withoutNames []frontend
+	for _, old := range slices.Backward(h.frontends(h.main, h.written)) { // a change moves the lines after it
 		if !h.selects(old.plain) {
 			continue
 		}
 
-		edits := h.main.edits(old.span, old.text())
+		edits := old.edits(h.main)
 		edited := len(edits) > 0
 		next := old
 		next.front = h.remainingRoutes(old, edited)
@@ -244,12 +276,13 @@ func (h *haproxyPlanner) removeRoutes() error {
 		}
 		next.named = len(next.routes) > 0 || edited // edited lines may use the rules for names
 		if !next.named {
-			unusedLocalBackends = append(unusedLocalBackends, old.localText(h.certbotPort, h.mainDefaults()))
+			withoutNames = append(withoutNames, old)
 		}
 
 		if next.empty() && !edited {
 			h.main.cut(old.span)
-		} else if err := h.main.merge(old.span, old.text(), next.text()); err != nil {
+			h.written.forget(old.key())
+		} else if err := h.rewriteFrontend(old, next); err != nil {
 			return err
 		}
 		if err := h.listCertificates(old, next); err != nil {
@@ -258,8 +291,8 @@ func (h *haproxyPlanner) removeRoutes() error {
 		routes = append(routes, old.routes...)
 	}
 
-	for _, text := range unusedLocalBackends {
-		h.cutSection(text)
+	for _, fe := range withoutNames {
+		h.cutLocalBackend(fe)
 	}
 	if !strings.Contains(string(h.main.next), certDir) { // no frontend has a certificate of init
 		h.dropHooks(h.facts, routes)
@@ -280,23 +313,25 @@ func (h *haproxyPlanner) remainingRoutes(fe frontend, edited bool) front {
 	return fe.without(h.Request, routeEdited)
 }
 
-// cutSection removes a section, unless it was edited. Lines that were added at its end would become part
-// of the section before it.
-func (h *haproxyPlanner) cutSection(text string) {
-	written := conf.Parse(text)[0]
-	for _, s := range conf.Parse(string(h.main.next)) {
-		if s.Kind != written.Kind || s.Name != written.Name {
-			continue
-		}
+// cutLocalBackend removes the local backend of a frontend, unless it was edited. Lines that were added
+// at its end would become part of the section before it.
+func (h *haproxyPlanner) cutLocalBackend(fe frontend) {
+	sections := conf.Parse(string(h.main.next))
+	i := slices.IndexFunc(sections, func(s conf.Section) bool { return s.Kind == "backend" && s.Name == fe.localBackend() })
+	forms := h.written.forms(fe.localKey(), fe.localText(h.certbotPort, h.mainDefaults()))
+	h.written.forget(fe.localKey())
+	if i < 0 {
+		return
+	}
 
-		removed := false
-		if len(s.Lines) == len(written.Lines) {
-			removed = h.main.cutText(text)
-		}
-		if !removed {
-			h.note("Left %s %s in %s, because it was edited.", s.Kind, s.Name, h.main.path)
+	for _, text := range forms {
+		written := conf.Parse(text)
+		sameLength := len(written) == 1 && len(written[0].Lines) == len(sections[i].Lines)
+		if sameLength && h.main.cutText(text) {
+			return
 		}
 	}
+	h.note("Left backend %s in %s, because it was edited.", fe.localBackend(), h.main.path)
 }
 
 // backendUsers returns the lines that may still send requests to the backend after the planned

@@ -5,7 +5,6 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -28,8 +27,6 @@ const (
 	routedBackend = "%[var(" + routeVariable + ")]"
 	isRouted      = "{ var(" + routeVariable + ") -m found }"
 )
-
-var mapOfRule = regexp.MustCompile(`map_beg\((.*)\)$`)
 
 // checkRoutes checks the flags -routes and -domain, and fills in the service.
 func (r *Request) checkRoutes() error {

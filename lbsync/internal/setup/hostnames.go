@@ -44,7 +44,7 @@ func eachName(ctx context.Context, t config.Target, visit func(r route, tls []ne
 	switch {
 	case t.HAProxy != nil:
 		main, _ := readForEdit(f.files, t.HAProxy.Main)
-		for _, fe := range f.frontends(main) {
+		for _, fe := range f.frontends(main, f.recordOf(t)) {
 			for _, r := range fe.routes {
 				add(r, fe.tls)
 			}
@@ -52,7 +52,7 @@ func eachName(ctx context.Context, t config.Target, visit func(r route, tls []ne
 	case t.Nginx != nil:
 		text, _ := dumpNginx(ctx, t.Files[0].Timeout, t.Nginx.Main)
 		directives, _ := parseNginx(text)
-		for _, s := range f.sites(directives) {
+		for _, s := range f.sites(directives, f.recordOf(t)) {
 			add(s.route, s.tls)
 		}
 	}

@@ -35,7 +35,7 @@ func Leaks(ctx context.Context, t config.Target) []reconcile.Leak {
 
 func (f facts) frontendLeaks(t config.Target) (leaks []reconcile.Leak) {
 	main, _ := readForEdit(f.files, t.HAProxy.Main)
-	for _, fe := range f.frontends(main) {
+	for _, fe := range f.frontends(main, f.recordOf(t)) {
 		switch {
 		case serviceOf(t, fe.fallback) == "" || len(fe.plain) == 0:
 			// The frontend has host names, or belongs to another target.
@@ -55,7 +55,7 @@ func (f facts) frontendLeaks(t config.Target) (leaks []reconcile.Leak) {
 
 // siteLeaks lists a bypass first, because init refuses to convert a site that has one.
 func (f facts) siteLeaks(t config.Target, all []directive) (leaks []reconcile.Leak) {
-	for _, s := range f.sites(all) {
+	for _, s := range f.sites(all, f.recordOf(t)) {
 		if serviceOf(t, s.backend) == "" {
 			continue
 		}

@@ -119,6 +119,7 @@ func planNginx(ctx context.Context, f facts, dump func(context.Context, time.Dur
 		return nil, err
 	}
 	p.allowLongNames(f, all, siteDir)
+	p.recordBlocks(f, []string{upstreamBlock(f.Request)})
 	return p, p.checkIncluded(slices.Concat(files, arguments(all, "include")), mainPath)
 }
 

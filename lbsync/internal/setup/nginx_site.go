@@ -28,7 +28,34 @@ type site struct {
 	userHeaders []string // those of claimedHeaders that the user sets, in the place of init
 	bypass      bypass   // zero if all requests meet the user's rules
 	legacy      bool     // it has the form of version 0.5.0
+	origin      origin
 }
+
+// options returns what the record stores. A field that text uses must be here, unless it is the same
+// for all sites.
+func (s *site) options() options {
+	return options{
+		"host":          &s.host,
+		"backend":       &s.backend,
+		"cert":          &s.cert.chain,
+		"key":           &s.cert.key,
+		"listen":        &s.plain,
+		"listen_tls":    &s.tls,
+		"http2":         &s.http2,
+		"trusted":       &s.trusted,
+		"passes":        &s.passes,
+		"user_headers":  &s.userHeaders,
+		"real_ip":       &s.realIP,
+		"underscores":   &s.underscores,
+		"layout":        &s.layout,
+		"large_headers": &s.largeHeaders,
+		"pings":         &s.pings,
+		"events":        &s.events,
+	}
+}
+
+// key names the site in the record.
+func (s site) key() string { return "site " + s.file.path }
 
 // claimedHeaders are removed unless a trusted proxy sends them. nginx cannot remove by a pattern.
 var claimedHeaders = []string{"Forwarded", "X-Real-IP", "X-Forwarded-Host", "X-Forwarded-Port", "X-Forwarded-Prefix",
@@ -55,12 +82,10 @@ func (s site) geo(variable string, networks []string) string {
 	return fmt.Sprintf("geo %s {\n    %s 1;\n}\n", variable, strings.Join(networks, " 1;\n    "))
 }
 
-// text returns the file as init writes it, without edits of the user.
+// text returns the file as init writes it, without edits of the user. Sites without a record are
+// compared with it, too. So before you change a line that they have, copy it to
+// stored_unrecorded_site.go, and raise currentForm.
 func (s site) text() string {
-	if s.legacy {
-		return s.earlierText()
-	}
-
 	var b strings.Builder
 	line := func(format string, args ...any) { fmt.Fprintf(&b, "    "+format+"\n", args...) }
 	b.WriteString(markOf(s.passes) + "\n")
@@ -210,7 +235,15 @@ func listenLines(list []netip.AddrPort, options string) (lines string) {
 	return lines
 }
 
-func (s site) edits() []string { return s.file.edits(s.file.whole(), s.text()) }
+// base returns the lines that init has written into the file.
+func (s site) base() string {
+	if s.legacy {
+		return s.origin.unrecorded
+	}
+	return s.origin.base(s.file, s.file.whole(), s.text())
+}
+
+func (s site) edits() []string { return s.file.edits(s.file.whole(), s.base()) }
 
 // servers returns the server blocks, without the servers of upstreams.
 func servers(all []directive) []directive {
@@ -218,24 +251,47 @@ func servers(all []directive) []directive {
 }
 
 // sites returns the sites of init in a configuration. Those of 0.5.0 count only without edits.
-func (f facts) sites(all []directive) (found []site) {
+func (f facts) sites(all []directive, rec initRecord) (found []site) {
 	firstOfEachFile := slices.CompactFunc(servers(all), func(a, b directive) bool { return a.file == b.file })
 	for _, server := range firstOfEachFile {
 		file, err := readForEdit(f.files, filepath.Clean(server.file))
 		if err != nil || !strings.HasPrefix(string(file.old), mark) {
 			continue
 		}
-		s := f.readSite(file, server)
+
+		inFile := f.readSite(file, server)
+		s := f.recallSite(inFile, rec)
 		if !s.legacy {
 			block := withIncludes(server.block, all)
-			s.userHeaders = s.findUserHeaders(block)
+			inFile.userHeaders = inFile.findUserHeaders(block)
+			s.userHeaders = inFile.userHeaders
 			s.bypass = s.findBypass(block)
 		}
+		s.origin.unrecorded = inFile.unrecordedText()
 		if !s.legacy || len(s.edits()) == 0 {
 			found = append(found, s)
 		}
 	}
 	return found
+}
+
+// recallSite returns a site that was read from its lines, with the options and the text of its record.
+func (f facts) recallSite(s site, rec initRecord) site {
+	w, ok := rec.get(s.key())
+	directives, _ := parseNginx(w.Text)
+	blocks := servers(directives)
+	if !ok || s.legacy || len(blocks) != 1 {
+		return s
+	}
+
+	inText := f.readSite(change{path: s.file.path, old: []byte(w.Text), next: []byte(w.Text)}, blocks[0])
+	written := s
+	now := s
+	if !written.options().set(w.Options) || !now.options().set(w.withEdits(inText.options(), s.options())) {
+		return s
+	}
+	now.origin = origin{recorded: w.Text, rerendered: written.text()}
+	return now
 }
 
 // firstArgument returns the first argument of the directives of that name, or "".
@@ -244,59 +300,4 @@ func firstArgument(list []directive, name string) string {
 		return all[0]
 	}
 	return ""
-}
-
-// readSite is the reverse of site.text: it reads the settings back from a file of init and its
-// server block. The comment in the first line shows which form the site has.
-func (f facts) readSite(file change, server directive) site {
-	firstLine := file.lines()[0]
-	all, _ := parseNginx(string(file.old))
-	s := site{file: file, certbot: f.certbotPort}
-	s.legacy = !sameLine(firstLine, frontMark) && !sameLine(firstLine, passingMark)
-	switch {
-	case sameLine(firstLine, frontMark):
-		s.passes = passNone
-	case strings.Contains(string(file.old), "$lbsync_private_"): // the file may have been renamed
-		s.passes = passPrivate
-	default:
-		s.passes = passAll
-	}
-	s.host = firstArgument(server.block, "server_name")
-	s.cert = keyPair{
-		chain: firstArgument(server.block, "ssl_certificate"),
-		key:   firstArgument(server.block, "ssl_certificate_key"),
-	}
-
-	for _, d := range server.block {
-		switch {
-		case slices.Equal(d.words, []string{"location", "/"}):
-			s.backend = hostOf(firstArgument(d.block, "proxy_pass"))
-		case slices.Equal(d.words, []string{"http2", "on"}):
-			s.http2 = http2Directive
-		case d.words[0] == "listen":
-			at := addresses(directive{block: []directive{d}})
-			if slices.Contains(d.words, "ssl") {
-				s.tls = append(s.tls, at...)
-				if slices.Contains(d.words, "http2") {
-					s.http2 = http2Option
-				}
-			} else {
-				s.plain = append(s.plain, at...)
-			}
-		}
-	}
-
-	s.inherited = writtenFor(all)
-	s.buffering = bufferingOf(file)
-	s.layout = layoutOf(server)
-
-	// The trusted networks are the lines "NETWORK 1;" in the geo block, outside the server block.
-	for _, geo := range findAll(all, "geo") {
-		for _, d := range geo.block {
-			if slices.Contains(geo.words, s.trustVariable()) && slices.Equal(d.words[1:], []string{"1"}) {
-				s.trusted = append(s.trusted, d.words[0])
-			}
-		}
-	}
-	return s
 }

@@ -22,14 +22,6 @@ func inheritedFrom(all []directive) inherited {
 	}
 }
 
-// writtenFor returns the settings for which the file of a site has lines.
-func writtenFor(file []directive) inherited {
-	return inherited{
-		realIP:      slices.Contains(arguments(file, "geo"), peerVariable),
-		underscores: slices.Contains(arguments(file, "proxy_set_header"), "X_Forwarded-For"),
-	}
-}
-
 // removeUnderscores writes a line for each header that removes its spellings with underscores.
 func (in inherited) removeUnderscores(line func(string, ...any), headers ...string) {
 	for _, header := range headers {

@@ -26,14 +26,6 @@ type buffering struct {
 	events              bool // a location for server-sent events, as up to version 0.10.0
 }
 
-func bufferingOf(file change) buffering {
-	_, events := file.find(eventsLine)
-	_, earlyEvents := file.find(earlyEventsLine)
-	_, largeHeaders := file.find(largeHeadersLine)
-	_, pings := file.find(pingsLine)
-	return buffering{events: events || earlyEvents, largeHeaders: largeHeaders, pings: pings}
-}
-
 // bufferingFor returns the lines of a new site that contradict no setting that it inherits.
 func bufferingFor(all []directive) buffering {
 	general := slices.Clone(all) // those of included files are at the top
@@ -49,7 +41,7 @@ func bufferingFor(all []directive) buffering {
 	}
 }
 
-// http2Form is how a site turns HTTP/2 on.
+// http2Form is how a site turns HTTP/2 on. The record stores its numbers.
 type http2Form int
 
 const (

@@ -14,7 +14,7 @@ import (
 // With one location, streams cannot have their own timeout and buffers. The site buffers, as nginx
 // does by default: without that, four slow downloads occupy all workers of a service.
 
-// layout is how a site divides its requests among locations.
+// layout is how a site divides its requests among locations. The record stores its numbers.
 type layout int
 
 const (
@@ -32,17 +32,6 @@ const (
 	earlyWebSocketLine = "if ($lbsync_upgrade) { error_page 418 = @websocket; return 418; }"
 	earlyEventsLine    = `if ($http_accept ~* "text/event-stream") { error_page 418 = @events; return 418; }`
 )
-
-func layoutOf(server directive) layout {
-	root := rootLocation(server.block)
-	switch {
-	case slices.Contains(arguments(server.block, "set"), streamVariable):
-		return lateJumps
-	case slices.ContainsFunc(arguments(root, setHeader), isOwnVariable) && !jumpsEarly(root):
-		return oneLocation
-	}
-	return earlyJumps
-}
 
 func jumpsEarly(root []directive) bool { return slices.Contains(arguments(root, "error_page"), "418") }
 

@@ -36,7 +36,7 @@ func (p *plan) sitesAt(f facts, all []directive, dir string) *sitePlanner {
 		others:    servers(all),
 	}
 
-	for _, s := range f.sites(all) {
+	for _, s := range f.sites(all, p.written) {
 		if !n.isOnPort(s) {
 			continue
 		}
@@ -132,7 +132,7 @@ func (n *sitePlanner) add() (err error) {
 	// Stop if the routes are unchanged. But a request with -host or -trusted-proxy continues even
 	// then, because repeating it adapts the sites to changed settings of nginx.
 	if n.front.equal(n.old) && n.onlyPort() && !passes {
-		return nil
+		return n.renewSites()
 	}
 
 	n.chooseAddresses()
@@ -140,6 +140,19 @@ func (n *sitePlanner) add() (err error) {
 		return err
 	}
 	return n.planFiles(n.front)
+}
+
+// renewSites gives the sites on the port the current form and a record, and keeps their options.
+func (n *sitePlanner) renewSites() error {
+	for _, s := range n.own {
+		if s.legacy {
+			continue
+		}
+		if err := n.rewriteSite(s, s, n.old); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // chooseAddresses chooses the HTTP addresses if the port gets its first site, and the HTTPS
@@ -311,6 +324,7 @@ func (n *sitePlanner) planFiles(next front) error {
 			s.file.next = nil
 			s.file.hideCopy = true
 			n.balancer = append(n.balancer, s.file)
+			n.written.forget(s.key())
 		case n.Remove:
 			n.noteEdits(s.file.path, edits)
 		default:
@@ -345,7 +359,7 @@ func (n *sitePlanner) create(s site) error {
 		text = s.text()
 		if edited {
 			file := catchAll.file
-			if err := file.merge(file.whole(), catchAll.text(), text); err != nil {
+			if err := file.merge(file.whole(), catchAll.base(), text); err != nil {
 				return err
 			}
 			text = string(file.next)
@@ -354,6 +368,7 @@ func (n *sitePlanner) create(s site) error {
 	}
 
 	s.file.add(text)
+	n.written.put(s.key(), s.text(), s.options())
 	n.balancer = append(n.balancer, s.file)
 	return nil
 }
@@ -407,14 +422,16 @@ func (n *sitePlanner) catchAllKeeps(cert keyPair, next front) bool {
 	return fromUser || slices.ContainsFunc(next.routes, hasCert)
 }
 
-// rewriteSite plans the change of a file from the site old to the site s, if they differ. It warns
+// rewriteSite records the site s, and plans the change of its file from old, if they differ. It warns
 // the user if the service will get other headers than before.
 func (n *sitePlanner) rewriteSite(old, s site, next front) error {
-	if s.text() == old.text() {
-		return nil
-	}
 	if old.legacy && n.Remove {
 		return nil // a removal does not convert a site of version 0.5.0
+	}
+	base := old.base()
+	n.written.put(s.key(), s.text(), s.options())
+	if s.text() == base {
+		return nil
 	}
 
 	if err := old.checkExtensible(); err != nil && !n.Remove {
@@ -426,7 +443,7 @@ func (n *sitePlanner) rewriteSite(old, s site, next front) error {
 	}
 	if old.legacy { // such a site counts as one of init only without edits
 		s.file.replace(s.file.whole(), linesOf(s.text()))
-	} else if err := s.file.merge(s.file.whole(), old.text(), s.text()); err != nil {
+	} else if err := s.file.merge(s.file.whole(), base, s.text()); err != nil {
 		return err
 	}
 	s.file.hideCopy = true
@@ -438,7 +455,7 @@ func (n *sitePlanner) rewriteSite(old, s site, next front) error {
 func (p *plan) removeSites(f facts, all []directive) (users []string, err error) {
 	var done []netip.AddrPort
 	var routes []route
-	sites := f.sites(all)
+	sites := f.sites(all, p.written)
 	for _, s := range sites {
 		selected := s.backend == f.Name && len(s.plain) > 0 && f.selects(s.plain)
 		if !selected || slices.Contains(done, s.plain[0]) {

@@ -52,13 +52,14 @@ func (f facts) addresses() []netip.AddrPort {
 
 // plan is the changes of a request, in an order in which the load balancer can start after each.
 type plan struct {
-	daemonConfig change   // the configuration of gossip-lbsync
-	generated    change   // the file of the target; the planners set only its old content
-	support      []change // files that the others refer to
-	balancer     []change // the configuration of the load balancer
-	obsolete     []change // files that it no longer refers to
-	notes        []string // for the user
-	warnings     []string // the same, for standard error
+	daemonConfig change     // the configuration of gossip-lbsync
+	generated    change     // the file of the target; the planners set only its old content
+	support      []change   // files that the others refer to
+	balancer     []change   // the configuration of the load balancer
+	obsolete     []change   // files that it no longer refers to
+	notes        []string   // for the user
+	warnings     []string   // the same, for standard error
+	written      initRecord // after the changes
 
 	front  front            // of the port, after the changes
 	tls    []netip.AddrPort // where it has HTTPS
@@ -168,7 +169,7 @@ func (p *plan) addToConfig(f facts, t targetSpec) (err error) {
 		p.daemonConfig.add(block)
 	}
 	if hasTarget {
-		return p.parse(f, target.Name)
+		return p.open(f, target.Name)
 	}
 
 	// Append a new target with the backend.
@@ -178,7 +179,31 @@ func (p *plan) addToConfig(f facts, t targetSpec) (err error) {
 		return err
 	}
 	p.daemonConfig.add(t.block(f.Kind, name, block))
-	return p.parse(f, name)
+	return p.open(f, name)
+}
+
+// open reads the target with that name from the planned configuration, and its record.
+func (p *plan) open(f facts, name string) (err error) {
+	if err := p.parse(f, name); err != nil {
+		return err
+	}
+	p.written, err = readRecord(f.files, p.target)
+	return err
+}
+
+// recordBlocks records the blocks of the service and of its backend or upstream, unless they were
+// edited. backendBlocks has the texts that this version may write for the latter.
+func (p *plan) recordBlocks(f facts, backendBlocks []string) {
+	p.written.putFound(serviceKey(f.Service), p.daemonConfig, p.serviceText(f, p.backendMode))
+	p.written.putFound(backendKey(f.Name), p.daemonConfig, backendBlocks...)
+}
+
+// serviceText returns the block that this version writes for the service of the request.
+func (p *plan) serviceText(f facts, mode string) string {
+	if f.Routes {
+		return routesBlock(domainsOf(p.cfg))
+	}
+	return serviceBlock(f.Service, mode)
 }
 
 // choose returns the target of this load balancer. If there are several, it prefers the one that

@@ -76,7 +76,7 @@ func (f files) asHost() (fstest.MapFS, string) {
 		disk[inFS(path)] = &fstest.MapFile{Data: []byte(f[path])}
 		if text := fmt.Sprintf("# configuration file %s:\n%s\n", path, f[path]); path == nginxMain {
 			dump = text + dump
-		} else if strings.HasPrefix(path, "/etc/nginx/") {
+		} else if strings.HasPrefix(path, "/etc/nginx/") && !strings.Contains(path, "/.") {
 			dump += text
 		}
 	}
@@ -160,8 +160,10 @@ func (c planCase) check(t *testing.T, base files) {
 	}
 	changed[p.generated.path] = "# gossip-lbsync\n" + map[string]string{"haproxy": "backend " + cmp.Or(c.request.Name, c.request.Service, "web"),
 		"nginx": "upstream " + cmp.Or(c.request.Name, c.request.Service, "web") + " {}"}[c.request.Kind]
-	if p, err = c.plan(t, have.with(changed)); err != nil || len(p.changes()) > 0 || p.restart {
-		t.Errorf("the second plan: %+v, %v", p, err)
+	for _, record := range []files{nil, {p.written.path: string(p.written.content())}} {
+		if p, err := c.plan(t, have.with(changed).with(record)); err != nil || len(p.changes()) > 0 || p.restart {
+			t.Errorf("the second plan, with the record %q: %+v, %v", record, p, err)
+		}
 	}
 }
 

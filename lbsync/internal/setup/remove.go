@@ -29,18 +29,21 @@ func (p *plan) findTarget(f facts, t targetSpec) (err error) {
 	for _, target := range p.cfg.Targets {
 		if t.matches(target) && serviceOf(target, f.Name) == f.Service {
 			p.target = target
-			p.generated, err = readForEdit(f.files, target.Files[0].Dest)
-			break
+			if p.generated, err = readForEdit(f.files, target.Files[0].Dest); err != nil {
+				return err
+			}
+			p.written, err = readRecord(f.files, target)
+			return err
 		}
 	}
-	return err
+	return nil
 }
 
 // removeFromConfig plans to remove the backend or upstream from the configuration of gossip-lbsync
 // and from the generated file, and the service block if nothing else uses it. forms has the texts
-// that init may have written for the backend or upstream; a block that equals none was edited, and
-// stays. users has the lines of the load balancer that still send requests there. If there are any,
-// nothing is removed.
+// that init may have written for the backend or upstream, beside the recorded one; a block that equals
+// none was edited, and stays. users has the lines of the load balancer that still send requests
+// there. If there are any, nothing is removed.
 func (p *plan) removeFromConfig(f facts, t targetSpec, forms, users []string) error {
 	if len(users) > 0 {
 		p.note("%s can still get requests from:\n  %s", f.Name, strings.Join(users, "\n  "))
@@ -53,7 +56,7 @@ func (p *plan) removeFromConfig(f facts, t targetSpec, forms, users []string) er
 	lastUpstream := p.target.Nginx != nil && len(p.target.Nginx.Upstreams) == 1
 	last := lastBackend || lastUpstream
 	removed := false
-	for _, form := range forms {
+	for _, form := range p.written.forms(backendKey(f.Name), forms...) {
 		if last {
 			removed = p.daemonConfig.cutText(t.block(f.Kind, p.target.Name, form))
 		} else {
@@ -69,11 +72,15 @@ func (p *plan) removeFromConfig(f facts, t targetSpec, forms, users []string) er
 		return nil
 	}
 	p.dropsTarget = last
+	p.written.forget(backendKey(f.Name))
 
 	if err := p.cutServiceIfUnused(f); err != nil {
 		return err
 	}
 	p.cutFromGenerated(f.Name)
+	if last {
+		clear(p.written.Texts)
+	}
 	return nil
 }
 
@@ -110,10 +117,9 @@ func (p *plan) cutFromGenerated(name string) {
 
 // cutServiceBlock removes the block of the service, unless it was edited.
 func (p *plan) cutServiceBlock(f facts) {
-	forms := []string{serviceBlock(f.Service, modeHTTP), serviceBlock(f.Service, modeTCP), earlierServiceBlock(f.Service)}
-	if f.Routes {
-		forms = []string{routesBlock(domainsOf(p.cfg))}
-	}
+	key := serviceKey(f.Service)
+	forms := p.written.forms(key, p.serviceText(f, modeHTTP), p.serviceText(f, modeTCP), earlierServiceBlock(f.Service))
+	p.written.forget(key)
 	for _, form := range forms {
 		if removed := p.daemonConfig.cutText(form); removed {
 			return
@@ -240,7 +246,7 @@ func (r *run) uninstall(ctx context.Context) error {
 	if err := r.removeMap(); err != nil {
 		return err
 	}
-	return remove(r.unloadedMarker())
+	return r.finish()
 }
 
 // releaseBackend writes the configuration of gossip-lbsync without the backend or upstream. It

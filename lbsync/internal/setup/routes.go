@@ -1,6 +1,7 @@
 package setup
 
 import (
+	"encoding/json"
 	"fmt"
 	"net/netip"
 	"reflect"
@@ -37,7 +38,8 @@ const (
 var privateNetworks = []string{"10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "100.64.0.0/10",
 	"169.254.0.0/16", "127.0.0.0/8", "fc00::/7", "fe80::/10", "::1"}
 
-// passing says whose forwarding headers reach the service, apart from those of trusted proxies.
+// passing says whose forwarding headers reach the service, apart from those of trusted proxies. The
+// record stores its numbers.
 type passing int
 
 const (
@@ -48,8 +50,7 @@ const (
 	passAll // as versions up to 0.10.0 wrote it
 )
 
-// front is what init has set up on one port. It is read from the configuration of the load balancer,
-// and is saved nowhere else.
+// front is what init has set up on one port.
 type front struct {
 	routes   []route
 	fallback string   // backend for all other names; without it, they get 404
@@ -60,6 +61,36 @@ type front struct {
 type route struct {
 	host, backend string
 	cert          keyPair // zero without HTTPS
+}
+
+// storedRoute is a route in the record.
+type storedRoute struct {
+	Host    string `json:"host"`
+	Backend string `json:"backend"`
+	Cert    string `json:"cert,omitempty"`
+	Key     string `json:"key,omitempty"`
+}
+
+// storedRoutes is a list of routes in the record.
+type storedRoutes []route
+
+// MarshalJSON implements json.Marshaler.
+func (list storedRoutes) MarshalJSON() ([]byte, error) {
+	var stored []storedRoute
+	for _, r := range list {
+		stored = append(stored, storedRoute{r.host, r.backend, r.cert.chain, r.cert.key})
+	}
+	return json.Marshal(stored)
+}
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (list *storedRoutes) UnmarshalJSON(data []byte) error {
+	var stored []storedRoute
+	err := json.Unmarshal(data, &stored)
+	for _, r := range stored {
+		*list = append(*list, route{r.Host, r.Backend, keyPair{r.Cert, r.Key}})
+	}
+	return err
 }
 
 func (r route) secure() bool { return r.cert != keyPair{} }

@@ -35,7 +35,7 @@ func (h history) apply(r Request) string {
 }
 
 func (h history) write(p *plan) {
-	for _, c := range p.changes() {
+	for _, c := range append(p.changes(), change{path: p.written.path, next: p.written.content()}) {
 		if h.files[c.path] = string(c.next); c.next == nil {
 			delete(h.files, c.path)
 		}

@@ -2,8 +2,8 @@
 // of a service.
 //
 // A plan is made from the unit and the files of the load balancer. It adds what is missing, and
-// changes only lines of its own: it reads a frontend or site back (routes.go), renders it before and
-// after the request, and merges the difference into the file (merge.go).
+// changes only lines of its own: it renders a frontend or site for the request, and merges the
+// difference from the text that it has last written (init_record.go) into the file (merge.go).
 //
 // The files are written in an order in which the load balancer can start after each. So
 // a run that was killed does no harm, and the next one completes it. A run that fails is undone.
@@ -14,10 +14,9 @@
 // loses no request, but a host then gets up to 1.6 times its share, against 1.2 with 3 s; the limit
 // is 2.
 //
-// init saves no state. Names and certificates are only in the files of the load balancer, which
-// users edit and tools replace. A version that changes a text of init must keep the old form
-// (stored_init_texts.go), or that counts as edited. Certificates are linked, not copied, so a
-// renewal needs only a reload.
+// Users edit the files of the load balancer, and tools replace them, so they win over the record
+// (merge_base.go). The files stored_*.go read what versions without a record have written.
+// Certificates are linked, not copied, so a renewal needs only a reload.
 package setup
 
 import (

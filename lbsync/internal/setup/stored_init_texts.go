@@ -2,6 +2,7 @@ package setup
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/gossip/gossip/lbsync/internal/haproxy/conf"
@@ -13,8 +14,8 @@ import (
 const earlierSiteMark = mark + " You may edit this file."
 
 func (fe frontend) earlierText() string {
-	return fmt.Sprintf("%s\nfrontend %s\n    mode http\n%s    default_backend %s\n",
-		mark, fe.name, fe.bindLines(fe.plain, ""), fe.fallback)
+	lines := slices.Concat([]string{"mode http"}, fe.unrecordedBinds(fe.plain, ""), []string{"default_backend " + fe.fallback})
+	return fmt.Sprintf("%s\nfrontend %s\n    %s\n", mark, fe.name, strings.Join(lines, "\n    "))
 }
 
 func (s site) earlierText() string {
@@ -58,6 +59,19 @@ func shortTimeoutBackendBlock(r Request, defaults conf.Section) (string, error) 
 		return backendBlockWith(r, defaults, "2s", 20, nil)
 	}
 	return backendBlockWith(r, defaults, "300ms", 20, nil)
+}
+
+// earlierBackendBlocks returns the blocks that 0.5.0 and 0.6.0 may have written for a request.
+func earlierBackendBlocks(r Request, defaults conf.Section) []string {
+	reset, _ := resetChecks(r, defaults) // after this error, init would not have written a block
+	blocks := []string{earlierBackendBlock(r, reset), renewedBackendBlock(r, reset)}
+	for _, mode := range []string{modeHTTP, modeTCP} {
+		r.Mode = mode
+		if block, err := shortTimeoutBackendBlock(r, defaults); err == nil {
+			blocks = append(blocks, block)
+		}
+	}
+	return blocks
 }
 
 // earlierServiceBlock is the block of 0.5.0 and 0.6.0, for both modes.
