@@ -62,6 +62,14 @@ func storedRoutes(t *testing.T, writer, reader *build) {
 	h.cli("kv", "get", "lbsync/routes/"+route).ok(t, "shop")
 	same(t, "the backend", noted[string](t, l, "backend"), backend(f, reader))
 	awaitRoute(f)
+	if reader == tree { // without a further init
+		eventually(t, func() error {
+			if got, err := f.send(clientIP, http.MethodGet, "http://"+route+"/../other", http.Header{}); got["status"] != "400" {
+				return fmt.Errorf("a path that leaves the route gets %q, %v", got, err)
+			}
+			return nil
+		})
+	}
 
 	setUp(f, reader, options(f)).ok(t, "Nothing to change")
 	stop()

@@ -77,7 +77,7 @@ func renderBackend(cfg config.Target, be config.Backend, set pool.Service, slots
 	if be.ConnectTimeout > 0 {
 		fmt.Fprintf(&b, "    timeout connect %dms\n", connectTimeout(be, set).Milliseconds())
 	}
-	for _, line := range be.Lines {
+	for _, line := range linesOf(cfg, be) {
 		fmt.Fprintf(&b, "    %s\n", line)
 	}
 
