@@ -5,10 +5,14 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
+	"github.com/gossip/gossip/lbsync/internal/config"
 	"github.com/gossip/gossip/lbsync/internal/lbtest"
+	"github.com/gossip/gossip/lbsync/internal/setup"
 )
 
 // statusOf sends a target byte for byte, which Go's client does not.
@@ -63,4 +67,25 @@ func TestNoPathLeavesItsRoute(t *testing.T) {
 	if got := s.statusOf("plain.example.com", "/a/../b"); got != http.StatusOK {
 		t.Errorf("a name of -host gets %d", got)
 	}
+}
+
+// The rule is that of the guide, for a name whose other paths follow a tag.
+func TestPathRuleHidesNoRoute(t *testing.T) {
+	t.Parallel()
+	s := newRouteSite(t)
+	s.add("shop", "route=shop.example.com")
+	s.mustRoutes("-domain example.com")
+	rule := regexp.MustCompile(`rule='(.*)'`).FindStringSubmatch(readPage(t, "guide/deploy/daily.md"))[1]
+	s.editMain(`(?m)^ *use_backend %`, "    "+rule+"\n$0")
+	s.loadEdits("haproxy")
+	s.runDaemon()
+	s.routes("shop.example.com/", "shop", "shop.example.com/api/a", "api")
+
+	cfg, err := config.Load(s.config)
+	s.check(err)
+	if names := setup.HostNames(t.Context(), cfg.Targets[0]); slices.Contains(names, "shop.example.com") {
+		t.Errorf("-host is said to have given away %q", names)
+	}
+	s.prints("gets traffic from service shop: for route shop.example.com", "why", "shop", "init-1")
+	s.unchanged(exitError, "shop gets the requests for shop.example.com because of its tag", s.try("web -host shop.example.com"))
 }

@@ -218,10 +218,8 @@ func (f facts) frontends(main change, rec initRecord) (all []frontend) {
 			continue
 		}
 
-		inFile := readFrontend(lines[head-1], s)
-		inFile.span = span{head - 1, s.Lines[len(s.Lines)-1].Number}
-		fe := f.withCertificates(inFile.recall(rec))
-		fe.origin.unrecorded = f.withCertificates(inFile).unrecordedText()
+		fe := f.loadFrontend(lines[head-1], s, rec)
+		fe.span = span{head - 1, s.Lines[len(s.Lines)-1].Number}
 		if !fe.legacy || (fe.fallback != "" && len(fe.edits(main)) == 0) {
 			all = append(all, fe)
 		}
@@ -229,22 +227,23 @@ func (f facts) frontends(main change, rec initRecord) (all []frontend) {
 	return all
 }
 
-// recall returns a frontend that was read from its lines, with the options and the text of its record.
-func (fe frontend) recall(rec initRecord) frontend {
-	w, ok := rec.get(fe.key())
+// loadFrontend returns the frontend of a section and the comment above it: with the options of its
+// record, as far as the lines do not contradict them.
+func (f facts) loadFrontend(comment string, s conf.Section, rec initRecord) frontend {
+	written := frontend{name: s.Name}
+	w, recorded := rec.get(written.key())
 	sections := conf.Parse(w.Text)
-	if !ok || fe.legacy || len(sections) != 1 {
-		return fe
-	}
+	recorded = recorded && len(sections) == 1 && written.options().set(w.Options)
 
-	inText := readFrontend(linesOf(w.Text)[0], sections[0])
-	written := fe
-	now := fe
-	if !written.options().set(w.Options) || !now.options().set(w.withEdits(inText.options(), fe.options())) {
-		return fe
+	inFile := readFrontend(comment, s, written.front)
+	fe := inFile
+	if recorded && !inFile.legacy {
+		inText := readFrontend(linesOf(w.Text)[0], sections[0], written.front)
+		fe.options().set(w.withEdits(inText.options(), inFile.options()))
+		fe.origin = origin{recorded: w.Text, rerendered: written.text()}
 	}
-	now.origin = origin{recorded: w.Text, rerendered: written.text()}
-	return now
+	fe.origin.unrecorded = f.withCertificates(inFile).unrecordedText()
+	return f.withCertificates(fe)
 }
 
 // base returns the lines that init has written into the section.

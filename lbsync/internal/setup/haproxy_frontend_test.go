@@ -52,3 +52,41 @@ func TestTCPNeedsAddress(t *testing.T) {
 		h.leaks()
 	}
 }
+
+const pathRule = "    use_backend api if { var(txn.host) -m str shop.test } { path_beg /api/ }\n"
+
+// The manual's rule for a path neither gives the name away, nor takes it from its service.
+func TestPathRuleIsNoHostName(t *testing.T) {
+	t.Parallel()
+	for _, withRecord := range []bool{true, false} {
+		h := history{t, "haproxy", files{mainFile: debianMain}}
+		h.apply(api)
+		h.edit(mainFile, "    default_backend", pathRule+"    default_backend")
+		if !withRecord {
+			delete(h.files, "/etc/haproxy/.lbsync.cfg.init")
+		}
+		h.apply(Request{Hosts: shop.Hosts})
+		h.has(h.files[mainFile], pathRule+"    use_backend http-80:local if challenge", "use_backend web if { var(txn.host) -m str shop.test }\n")
+
+		h.edit(mainFile, "    default_backend", pathRule+"    default_backend")
+		h.refuses(Request{Service: "api", Hosts: shop.Hosts}, "web gets the requests for shop.test")
+	}
+}
+
+// A second rule would admit the clients that the user has shut out.
+func TestRestrictedRuleStaysAHostName(t *testing.T) {
+	t.Parallel()
+	for name, loseEvidence := range map[string]func(history){
+		"without the record": func(h history) { delete(h.files, "/etc/haproxy/.lbsync.cfg.init") },
+		"without challenges": func(h history) { h.edit(mainFile, "use_backend http-80:local if", "# ") },
+	} {
+		h := history{t, "haproxy", files{mainFile: debianMain}}
+		h.apply(api)
+		h.edit(mainFile, "api.test }\n    default", "api.test } { src 10.0.0.1 }\n    default")
+		loseEvidence(h)
+		want := h.files[mainFile]
+		if h.apply(api); h.files[mainFile] != want {
+			t.Errorf("%s:\n%s", name, h.files[mainFile])
+		}
+	}
+}

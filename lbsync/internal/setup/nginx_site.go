@@ -286,10 +286,11 @@ func (f facts) recallSite(s site, rec initRecord) site {
 
 	inText := f.readSite(change{path: s.file.path, old: []byte(w.Text), next: []byte(w.Text)}, blocks[0])
 	written := s
-	now := s
-	if !written.options().set(w.Options) || !now.options().set(w.withEdits(inText.options(), s.options())) {
+	if !written.options().set(w.Options) {
 		return s
 	}
+	now := s
+	now.options().set(w.withEdits(inText.options(), s.options()))
 	now.origin = origin{recorded: w.Text, rerendered: written.text()}
 	return now
 }

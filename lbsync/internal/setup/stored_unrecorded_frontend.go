@@ -17,9 +17,10 @@ import (
 
 var mapOfRule = regexp.MustCompile(`map_beg\((.*)\)$`)
 
-// readFrontend reads the options from a section and the comment above it.
-func readFrontend(comment string, s conf.Section) frontend {
-	fe := readDirectives(s)
+// readFrontend reads the options from a section and the comment above it. recorded has the routes in
+// its record, if there is one.
+func readFrontend(comment string, s conf.Section, recorded front) frontend {
+	fe := readDirectives(s, recorded)
 	switch {
 	case sameLine(comment, grpcMark):
 		fe.mode = modeGRPC
@@ -43,7 +44,7 @@ func bindsBarePort(l conf.Line) bool {
 }
 
 // readDirectives ignores lines of other forms than those of init, which the user has added.
-func readDirectives(s conf.Section) frontend {
+func readDirectives(s conf.Section, recorded front) frontend {
 	fe := frontend{
 		name:      s.Name,
 		named:     s.Has("http-request", setHost),
@@ -73,7 +74,7 @@ func readDirectives(s conf.Section) frontend {
 			fe.routeMap = mapOfRule.FindStringSubmatch(w[2])[1]
 		case l.Is("default_backend"):
 			fe.fallback = w[1]
-		case len(w) > 7 && l.Is("use_backend", w[1], "if", "{", "var(txn.host)", "-m", "str"):
+		case fe.isRuleOfInit(l, s, recorded):
 			// Only the last rule for a host name is from init. The user has added any rule before
 			// it, to send some paths elsewhere.
 			host := w[7]
@@ -83,6 +84,38 @@ func readDirectives(s conf.Section) frontend {
 	}
 
 	return fe
+}
+
+// isRuleOfInit reports whether a line of a section is the rule of -host for a name.
+//
+// A rule with a further condition is usually the user's, and sends some paths elsewhere. The name may
+// belong to a route from a tag. But the user may also have restricted the rule of init. That shows in
+// the record, or in the other lines that init writes for each name.
+func (fe frontend) isRuleOfInit(l conf.Line, s conf.Section, recorded front) bool {
+	host, whole := hostOfRule(l)
+	if host == "" || whole {
+		return whole
+	}
+
+	hasWholeRule := slices.ContainsFunc(s.Lines, func(other conf.Line) bool {
+		name, whole := hostOfRule(other)
+		return name == host && whole
+	})
+	has := func(rule string) bool { return s.Has(strings.Fields(rule + " " + unrecordedCondition(host))...) }
+	hasOtherLine := has("use_backend "+fe.localBackend()+" if challenge") ||
+		has("http-request unset-var(txn.lbsync_route) if") ||
+		has("http-request redirect prefix https://"+host+" code 308 if !https !challenge")
+	return !hasWholeRule && (hasOtherLine || recorded.route(host).host != "")
+}
+
+// hostOfRule returns the name for which a line selects a backend, or "". whole means that the line has
+// no further condition.
+func hostOfRule(l conf.Line) (host string, whole bool) {
+	w := l.Words
+	if len(w) < 9 || !l.Is("use_backend", w[1], "if", "{", "var(txn.host)", "-m", "str") {
+		return "", false
+	}
+	return w[7], len(w) == 9
 }
 
 // unrecordedText returns the section as these versions wrote it.
