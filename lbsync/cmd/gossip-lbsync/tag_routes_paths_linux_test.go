@@ -89,3 +89,16 @@ func TestPathRuleHidesNoRoute(t *testing.T) {
 	s.prints("gets traffic from service shop: for route shop.example.com", "why", "shop", "init-1")
 	s.unchanged(exitError, "shop gets the requests for shop.example.com because of its tag", s.try("web -host shop.example.com"))
 }
+
+func TestRoutesShowNoStatistics(t *testing.T) {
+	t.Parallel()
+	s := newRouteSite(t)
+	s.editMain(`(?m)^defaults\n`, "$0    stats uri /\n")
+	s.unchanged(exitError, "statistics page", s.tryRoutes("-domain example.com"))
+
+	s.editMain(`stats uri /\n`, "stats uri /stats\n    stats auth admin:secret\n")
+	s.add("shop", "route=shop.example.com")
+	s.mustRoutes("-domain example.com")
+	s.runDaemon()
+	s.routes("shop.example.com/", "shop", "shop.example.com/stats", "401")
+}

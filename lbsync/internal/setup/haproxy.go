@@ -69,7 +69,8 @@ func planHAProxy(f facts) (*plan, error) {
 		}
 		return names
 	}
-	steps := []func() error{h.addBackend, h.checkMode, h.addStreamLimits, h.addFrontend, h.renewFrontend, h.addFile}
+	steps := []func() error{h.addBackend, h.checkMode, h.addStreamLimits, h.addFrontend, h.renewFrontend,
+		h.checkStatistics, h.addFile}
 	if f.Remove {
 		steps = []func() error{h.removeBackend}
 	}
