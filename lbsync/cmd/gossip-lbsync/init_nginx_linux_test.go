@@ -2,8 +2,10 @@ package main
 
 import (
 	"fmt"
+	"io"
 	"net/http"
 	"net/http/httptest"
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -63,4 +65,31 @@ func TestInitRemovesHeadersWithUnderscores(t *testing.T) {
 	if left, _ := filepath.Glob(filepath.Join(s.etc, "conf.d/zz-*.conf")); len(left) > 0 {
 		t.Errorf("-remove has left %v", left)
 	}
+}
+
+func TestCacheSeparatesHostNames(t *testing.T) {
+	s := untidyNginx(t, "")
+	if err := os.Chmod(filepath.Dir(s.run), 0o711); err != nil { // for the cache of nginx's user
+		t.Fatal(err)
+	}
+	cache := "proxy_cache_path " + s.path("cache") + " keys_zone=pages:1m; proxy_cache pages; proxy_cache_valid 1h;" +
+		"add_header Location $upstream_cache_status;" // gets shows this header
+	lbtest.Write(t, s.etc, "conf.d/00-own.conf", cache)
+	s.must("web")
+	s.must("web -host shop.test -host www.test")
+	for _, host := range []string{"a.test", "b.test", "shop.test", "www.test"} {
+		s.gets("200 HITweb ", clientIP, "http://"+host+"/page")
+		resp, err := s.send(clientIP, "http://"+host+"/page")
+		if err != nil {
+			t.Fatal(err)
+		}
+		if body, _ := io.ReadAll(resp.Body); !strings.HasPrefix(string(body), "web "+host) {
+			t.Errorf("%s gets %q", host, body)
+		}
+	}
+
+	lbtest.Write(t, s.etc, "conf.d/00-own.conf", cache+"proxy_cache_key $uri;")
+	s.must("web")
+	s.gets("200 HITweb ", clientIP, "http://a.test/shared")
+	s.gets("200 HITweb a.test", clientIP, "http://b.test/shared")
 }

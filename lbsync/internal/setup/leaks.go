@@ -55,7 +55,9 @@ func (f facts) frontendLeaks(t config.Target) (leaks []reconcile.Leak) {
 
 // siteLeaks lists a bypass first, because init refuses to convert a site that has one.
 func (f facts) siteLeaks(t config.Target, all []directive) (leaks []reconcile.Leak) {
-	for _, s := range f.sites(all, f.recordOf(t)) {
+	sites := f.sites(all, f.recordOf(t))
+	http := httpBlock(all)
+	for _, s := range sites {
 		if serviceOf(t, s.backend) == "" {
 			continue
 		}
@@ -69,8 +71,23 @@ func (f facts) siteLeaks(t config.Target, all []directive) (leaks []reconcile.Le
 		if s.passes == passAll && len(s.plain) > 0 {
 			leaks = append(leaks, headerLeak(t, s.backend, s.plain[0]))
 		}
+		if s.sharesCache(http, sites) && len(s.plain) > 0 {
+			leaks = append(leaks, cacheLeak(t, s))
+		}
 	}
 	return leaks
+}
+
+func cacheLeak(t config.Target, s site) reconcile.Leak {
+	command := initCommand(t, s.backend) + " -listen " + strings.TrimPrefix(s.plain[0].String(), "0.0.0.0")
+	if s.host != "" {
+		command += " -host " + s.host
+	}
+	return reconcile.Leak{
+		Target: t.ID(),
+		Text:   fmt.Sprintf("can answer one host name of %s with the cached page of another, in %s", s.backend, s.file.path),
+		Remedy: "run `" + command + "`",
+	}
 }
 
 func headerLeak(t config.Target, backend string, at netip.AddrPort) reconcile.Leak {

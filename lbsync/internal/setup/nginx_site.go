@@ -25,9 +25,11 @@ type site struct {
 	certbot     uint16 // port for challenges
 	passes      passing
 	layout      layout
-	userHeaders []string // those of claimedHeaders that the user sets, in the place of init
-	bypass      bypass   // zero if all requests meet the user's rules
-	legacy      bool     // it has the form of version 0.5.0
+	userHeaders []string    // those of claimedHeaders that the user sets, in the place of init
+	cacheKey    bool        // it has cacheKeyLine
+	block       []directive // its server block in the file, with included files
+	bypass      bypass      // zero if all requests meet the user's rules
+	legacy      bool        // it has the form of version 0.5.0
 	origin      origin
 }
 
@@ -51,6 +53,7 @@ func (s *site) options() options {
 		"large_headers": &s.largeHeaders,
 		"pings":         &s.pings,
 		"events":        &s.events,
+		"cache_key":     &s.cacheKey,
 	}
 }
 
@@ -223,6 +226,9 @@ func (s site) writeProxy(line func(string, ...any)) {
 	if s.largeHeaders {
 		line(largeHeadersLine)
 	}
+	if s.cacheKey {
+		line(cacheKeyLine)
+	}
 	if s.pings { // last, where the manual's conversion puts it
 		line(pingsLine)
 	}
@@ -260,12 +266,16 @@ func (f facts) sites(all []directive, rec initRecord) (found []site) {
 		}
 
 		inFile := f.readSite(file, server)
+		inFile.block = withIncludes(server.block, all)
 		s := f.recallSite(inFile, rec)
+
+		// These lines must not be in the file twice, so the file decides, and never the record.
 		if !s.legacy {
-			block := withIncludes(server.block, all)
-			inFile.userHeaders = inFile.findUserHeaders(block)
+			inFile.userHeaders = inFile.findUserHeaders(s.block)
+			inFile.cacheKey = slices.Contains(arguments(server.block, "proxy_cache_key"), cacheKey)
 			s.userHeaders = inFile.userHeaders
-			s.bypass = s.findBypass(block)
+			s.cacheKey = inFile.cacheKey
+			s.bypass = s.findBypass(s.block)
 		}
 		s.origin.unrecorded = inFile.unrecordedText()
 		if !s.legacy || len(s.edits()) == 0 {

@@ -20,6 +20,7 @@ type sitePlanner struct {
 	dir       string           // for new sites
 	own       []site           // the sites of init on the port
 	old       front            // their routes, before the changes
+	http      []directive      // the section that the sites inherit from
 	others    []directive      // all other server blocks
 	address   []netip.AddrPort // where they listen for plain HTTP; nil until it is known
 }
@@ -33,6 +34,7 @@ func (p *plan) sitesAt(f facts, all []directive, dir string) *sitePlanner {
 		inherited: inheritedFrom(all),
 		buffering: bufferingFor(all),
 		dir:       dir,
+		http:      httpBlock(all),
 		others:    servers(all),
 	}
 
@@ -144,11 +146,11 @@ func (n *sitePlanner) add() (err error) {
 
 // renewSites gives the sites on the port the current form and a record, and keeps their options.
 func (n *sitePlanner) renewSites() error {
-	for _, s := range n.own {
-		if s.legacy {
+	for _, old := range n.own {
+		if old.legacy {
 			continue
 		}
-		if err := n.rewriteSite(s, s, n.old); err != nil {
+		if err := n.rewriteSite(old, old, n.old); err != nil {
 			return err
 		}
 	}
@@ -344,6 +346,7 @@ func (n *sitePlanner) create(s site) error {
 	taken := func(stem string) bool { return n.exists(stem + ".conf") }
 	s.file.path = freeName(filepath.Join(n.dir, n.stem(s.route)), taken) + ".conf"
 
+	n.adaptCacheKey(&s, nil)
 	text := s.text()
 	i := slices.IndexFunc(n.own, func(o site) bool { return o.host == "" && o.backend == s.backend })
 	if i >= 0 && !n.own[i].legacy {
@@ -352,6 +355,7 @@ func (n *sitePlanner) create(s site) error {
 			return err
 		}
 		s.keepForm(catchAll)
+		n.adaptCacheKey(&s, catchAll.block)
 		edited := len(catchAll.edits()) > 0
 		if s.layout == earlyJumps && !edited {
 			s.layout = lateJumps // so that later access rules apply to streams
@@ -427,6 +431,11 @@ func (n *sitePlanner) catchAllKeeps(cert keyPair, next front) bool {
 func (n *sitePlanner) rewriteSite(old, s site, next front) error {
 	if old.legacy && n.Remove {
 		return nil // a removal does not convert a site of version 0.5.0
+	}
+	if n.Remove {
+		s.cacheKey = old.cacheKey
+	} else {
+		n.adaptCacheKey(&s, old.block)
 	}
 	base := old.base()
 	n.written.put(s.key(), s.text(), s.options())
