@@ -10,7 +10,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/gossip/gossip/lbsync/internal/config"
 	"github.com/gossip/gossip/lbsync/internal/lbtest"
+	"github.com/gossip/gossip/lbsync/internal/setup"
 )
 
 // untidyNginx has settings for all sites. Its service reads underscores as hyphens, as CGI does.
@@ -92,4 +94,37 @@ func TestCacheSeparatesHostNames(t *testing.T) {
 	s.must("web")
 	s.gets("200 HITweb ", clientIP, "http://a.test/shared")
 	s.gets("200 HITweb a.test", clientIP, "http://b.test/shared")
+}
+
+// The status page answers 503, so init fails if it tests that site.
+func TestInitBesideStatusPage(t *testing.T) {
+	if !inOwnNetwork(t) {
+		return
+	}
+	s := frontSite{newInitSite(t), "nginx", ":80", "127.0.0.1:443", "127.0.0.1:402"}
+	cert, key := s.certificate("shop.test")
+	pem := lbtest.Write(t, s.run, "shop.pem", cert+key)
+	cert, key = s.certificate("other.test")
+	other := lbtest.Write(t, s.run, "other.pem", cert+key)
+	lbtest.Write(t, s.etc, "conf.d/own.conf", fmt.Sprintf(`ssl_certificate %s; ssl_certificate_key %[1]s;
+		server { listen 127.0.0.1:80; listen 127.0.0.1:443 ssl; listen 127.0.0.1:81; return 503 status; }
+		server { listen 80 default_server; listen 443 ssl default_server; return 404; }`, other))
+	s.startNginx()
+
+	s.unchanged(exitError, "stop nginx", func() result { return s.init("nginx", "web", ":81", "-host", "shop.test") })
+	s.must("web -host shop.test -cert " + pem)
+	s.must("api -host api.test")
+	cfg, err := config.Load(s.config)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if served, err := setup.Certified(t.Context(), cfg.Targets[0])[0].Certificate(t.Context()); err != nil || served.DNSNames[0] != "shop.test" {
+		t.Errorf("status reads the certificate of another site: %v", err)
+	}
+
+	s.plain = "127.0.0.1:80"
+	s.gets("503 status", clientIP, "http://api.test/")
+	s.plain, s.secure = publicIP+":80", publicIP+":443"
+	s.gets("200 api", publicIP, "http://api.test/")
+	s.gets("200 web", publicIP, "https://shop.test/")
 }

@@ -108,14 +108,14 @@ func (r *run) checkStandby(ctx context.Context) error {
 // url returns what clients use for a name, and where this host reaches it.
 func (r *run) url(host string) (string, netip.AddrPort) {
 	scheme := "http"
-	at := local(r.at)
+	at := localExcept(r.at, r.taken)
 	usual := ":80"
 	if host == "" {
 		return "http://" + at.String(), at
 	}
 	if r.front.route(host).secure() {
 		scheme = "https"
-		at = local(r.tls[0])
+		at = localExcept(r.tls[0], r.taken)
 		usual = ":443"
 	}
 	return strings.TrimSuffix(fmt.Sprintf("%s://%s:%d", scheme, host, at.Port()), usual), at
@@ -161,7 +161,7 @@ func (r *run) checkServedCertificate(ctx context.Context) error {
 		return nil
 	}
 	for _, host := range r.Hosts {
-		got, err := served.Endpoint{Host: host, At: local(r.tls[0])}.Certificate(ctx)
+		got, err := served.Endpoint{Host: host, At: localExcept(r.tls[0], r.taken)}.Certificate(ctx)
 		if err != nil {
 			return err
 		}

@@ -15,9 +15,9 @@ import (
 // Certified reads the HTTPS endpoints of a target from the configuration of its load balancer. It
 // returns none if it cannot read that.
 func Certified(ctx context.Context, t config.Target) (all []served.Endpoint) {
-	eachName(ctx, t, func(r route, tls []netip.AddrPort) {
-		if r.secure() && len(tls) > 0 {
-			all = append(all, served.Endpoint{Host: r.host, Backend: r.backend, At: local(tls[0])})
+	eachName(ctx, t, func(r route, tls netip.AddrPort) {
+		if r.secure() && tls.IsValid() {
+			all = append(all, served.Endpoint{Host: r.host, Backend: r.backend, At: tls})
 		}
 	})
 	return all
@@ -26,18 +26,23 @@ func Certified(ctx context.Context, t config.Target) (all []served.Endpoint) {
 // HostNames reads the names that init has given to the services of a target. It returns none if it
 // cannot read the configuration of the load balancer.
 func HostNames(ctx context.Context, t config.Target) (names []string) {
-	eachName(ctx, t, func(r route, _ []netip.AddrPort) { names = append(names, r.host) })
+	eachName(ctx, t, func(r route, _ netip.AddrPort) { names = append(names, r.host) })
 	return names
 }
 
 // eachName calls visit for each host name that init has routed to a backend or upstream of the
-// target. tls has the HTTPS addresses of the frontend or site with that name. If the configuration
-// of the load balancer cannot be read, visit is not called.
-func eachName(ctx context.Context, t config.Target, visit func(r route, tls []netip.AddrPort)) {
+// target. tls is where this host reaches that name by HTTPS, or zero. If the configuration of the
+// load balancer cannot be read, visit is not called.
+func eachName(ctx context.Context, t config.Target, visit func(r route, tls netip.AddrPort)) {
 	f := facts{files: os.DirFS("/")}
+	var taken []netip.AddrPort
 	add := func(r route, tls []netip.AddrPort) {
+		var at netip.AddrPort
+		if len(tls) > 0 {
+			at = localExcept(tls[0], taken)
+		}
 		if r.host != "" && serviceOf(t, r.backend) != "" {
-			visit(r, tls)
+			visit(r, at)
 		}
 	}
 
@@ -52,6 +57,7 @@ func eachName(ctx context.Context, t config.Target, visit func(r route, tls []ne
 	case t.Nginx != nil:
 		text, _ := dumpNginx(ctx, t.Files[0].Timeout, t.Nginx.Main)
 		directives, _ := parseNginx(text)
+		taken = allAddresses(servers(directives))
 		for _, s := range f.sites(directives, f.recordOf(t)) {
 			add(s.route, s.tls)
 		}

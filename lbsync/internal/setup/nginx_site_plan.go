@@ -58,6 +58,7 @@ func (p *plan) sitesAt(f facts, all []directive, dir string) *sitePlanner {
 			n.tls = s.tls
 		}
 	}
+	n.taken = allAddresses(n.others)
 	return n
 }
 
@@ -79,11 +80,12 @@ func (n *sitePlanner) stem(r route) string {
 	return fmt.Sprintf("zz-%s-%d", cmp.Or(r.host, r.backend, "unknown-names"), n.at.Port())
 }
 
-// otherSitesAt returns the other sites that can get connections for an address.
+// otherSitesAt returns the other sites that can get connections for an address, apart from those that
+// have only its loopback part.
 func (n *sitePlanner) otherSitesAt(list ...netip.AddrPort) []directive {
 	overlapsList := func(o netip.AddrPort) bool {
 		return slices.ContainsFunc(list, func(at netip.AddrPort) bool {
-			return o.Addr().Is4() == at.Addr().Is4() && overlap(o, at)
+			return o.Addr().Is4() == at.Addr().Is4() && overlap(o, at) && !isBeside(o, at)
 		})
 	}
 	return slices.DeleteFunc(slices.Clone(n.others), func(s directive) bool {
@@ -137,7 +139,9 @@ func (n *sitePlanner) add() (err error) {
 		return n.renewSites()
 	}
 
-	n.chooseAddresses()
+	if err := n.checkLoopbackSites(n.chooseAddresses()); err != nil {
+		return err
+	}
 	if err := n.checkSharing(); err != nil {
 		return err
 	}
@@ -160,15 +164,19 @@ func (n *sitePlanner) renewSites() error {
 // chooseAddresses chooses the HTTP addresses if the port gets its first site, and the HTTPS
 // addresses if it gets its first certificate. A second address is that for IPv6. addsIPv6 and newTLS
 // record where nginx does not listen yet, so that init can check later that no other program does.
-func (n *sitePlanner) chooseAddresses() {
+// It returns the addresses that it has chosen.
+func (n *sitePlanner) chooseAddresses() (chosen []netip.AddrPort) {
 	if n.address == nil {
 		n.address = n.usableAddresses(n.addresses())
 		n.addsIPv6 = len(n.address) > 1 && len(n.otherSitesAt(n.address[1])) == 0
+		chosen = n.address
 	}
 	if n.tls == nil && n.front.secure() {
 		n.tls = n.usableAddresses(withPort(n.address, n.tlsPort))
 		n.newTLS = slices.DeleteFunc(slices.Clone(n.tls), func(at netip.AddrPort) bool { return len(n.otherSitesAt(at)) > 0 })
+		chosen = slices.Concat(chosen, n.tls)
 	}
+	return chosen
 }
 
 // checkSharing returns an error if new sites would change what other sites get.

@@ -9,6 +9,8 @@ func TestPlanNginx(t *testing.T) {
 	t.Parallel()
 	const site = "/etc/nginx/conf.d/zz-web-80.conf"
 	both := files{site: "    listen 80;\n    listen [::]:80;\n    server_name \"\" ~^;"}
+	const statusSite = "/etc/nginx/conf.d/status.conf"
+	status := files{statusSite: "server { listen 127.0.0.1:80; listen [::1]:80; location / { stub_status; } }"}
 	for _, c := range []planCase{
 		{name: "Debian", want: both.with(files{ownFile: `reload { pid_file = "/run/nginx.pid" }`})},
 		{name: "after all other sites", files: files{nginxMain: "http { include conf.d/*.conf; include /etc/nginx/sites-enabled/*; }"},
@@ -40,6 +42,12 @@ func TestPlanNginx(t *testing.T) {
 		{name: "buffers of another site", files: files{nginxSite: "server { listen 81; proxy_buffer_size 8k; }"}, want: files{site: largeHeadersLine}},
 		{name: "name of another site", request: shop, files: files{nginxSite: "server { server_name Shop.test; }"}, refusal: "has the name shop.test already"},
 		{name: "name before the default site", request: shop, files: files{nginxSite: "server { listen 80; }"}, refusal: "add default_server"},
+		{name: "name beside a status page", request: plainShop, files: status, want: files{shopSite: "listen 80;\n    listen [::]:80;"}},
+		{name: "all names beside a status page", files: status, want: both},
+		{name: "port of only a status page", request: plainShop, files: status.with(files{nginxSite: ""}), refusal: "stop nginx"},
+		{name: "port of a stopped status page", request: plainShop, files: status.with(files{nginxSite: ""}), stopped: true, want: files{shopSite: "listen 80;"}},
+		{name: "address of a status page", request: Request{Listen: "127.0.0.1:80"}, files: status.with(files{nginxSite: ""}), refusal: "-take-over"},
+		{name: "name beside a private site", request: plainShop, files: files{statusSite: "server { listen 10.0.0.1:80; }"}, refusal: "on another address"},
 		{name: "plain HTTP on 443", request: shop, files: files{nginxSite: "server { listen 443; }"}, refusal: "another protocol"},
 		{name: "-dir", files: files{nginxMain: "http { include http.d/*.conf; }"}, request: Request{Dir: "/etc/nginx/http.d"}, want: files{"/etc/nginx/http.d/zz-web-80.conf": "", ownFile: "/etc/nginx/http.d/lbsync.conf"}},
 		{name: "beside HAProxy", files: files{ownFile: byHand}, want: both.with(files{ownFile: "}\n\ntarget \"nginx\" \"edge\" {"})},

@@ -64,6 +64,7 @@ type plan struct {
 	front  front            // of the port, after the changes
 	tls    []netip.AddrPort // where it has HTTPS
 	newTLS []netip.AddrPort // those of tls that are new
+	taken  []netip.AddrPort // by other sites of nginx
 	// routedHosts are the new names of -host for which the port has used routes from tags until now.
 	routedHosts []string
 	// backendMode is that of HAProxy's backend, which the request need not name.
