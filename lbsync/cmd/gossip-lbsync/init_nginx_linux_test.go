@@ -1,17 +1,21 @@
 package main
 
 import (
+	"context"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/gossip/gossip/lbsync/internal/config"
 	"github.com/gossip/gossip/lbsync/internal/lbtest"
+	"github.com/gossip/gossip/lbsync/internal/reconcile"
 	"github.com/gossip/gossip/lbsync/internal/setup"
 )
 
@@ -127,4 +131,40 @@ func TestInitBesideStatusPage(t *testing.T) {
 	s.plain, s.secure = publicIP+":80", publicIP+":443"
 	s.gets("200 api", publicIP, "http://api.test/")
 	s.gets("200 web", publicIP, "https://shop.test/")
+}
+
+func TestInitProvesThatItsSiteAnswers(t *testing.T) {
+	s := untidyNginx(t, "")
+	s.plain = s.old
+	rival := func(names string) {
+		lbtest.Write(t, s.etc, "conf.d/00-own.conf", "server { listen "+s.plain+"; server_name "+names+"; return 200 rival; }")
+	}
+	rival(".shop.test")
+	s.unchanged(exitError, "has the name shop.test", s.try("web -host shop.test"))
+
+	// The other site gets the name after init has read the configuration.
+	before := s.files()
+	rival("other.test")
+	r := setup.Request{Kind: s.kind, Service: "web", Listen: s.plain, Hosts: []string{"shop.test"},
+		Config: s.config, PIDFile: s.path("pid"), Timeout: 3 * time.Second}
+	host := initHost(invocation{opt: options{timeout: time.Minute}, stdout: io.Discard, stderr: io.Discard})
+	preview := host.Preview
+	host.Preview = func(ctx context.Context, cfg *config.Config) (reconcile.Report, error) {
+		rival(".shop.test")
+		return preview(ctx, cfg)
+	}
+	if err := r.Check(); err != nil {
+		t.Fatal(err)
+	}
+	if err := setup.Run(t.Context(), r, host); err == nil || !strings.Contains(err.Error(), "another site") || !maps.Equal(s.files(), before) {
+		t.Fatalf("got %v, and the files %q", err, s.files())
+	}
+
+	// A wildcard loses against the exact name, and the line of the probe does not stay.
+	s.must("web -host www.shop.test")
+	s.gets("200 web", clientIP, "http://www.shop.test/")
+	s.gets("200 rival", clientIP, "http://shop.test/")
+	if text := s.read(fmt.Sprintf("%s/conf.d/zz-www.shop.test-%d.conf", s.etc, portOf(s.plain))); strings.Contains(text, "probe") {
+		t.Errorf("the site is:\n%s", text)
+	}
 }

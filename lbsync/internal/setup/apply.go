@@ -107,6 +107,9 @@ func (r *run) installBalancerConfig(ctx context.Context) error {
 		return fmt.Errorf("the new configuration is invalid: %w", err)
 	}
 	loadAttempted = true
+	if len(r.probes) > 0 && hasAddress(r.at.Addr()) { // on a standby, a request would test another host
+		return r.activateSites(ctx)
+	}
 	return r.activate(ctx)
 }
 

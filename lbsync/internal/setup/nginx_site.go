@@ -265,6 +265,7 @@ func (f facts) sites(all []directive, rec initRecord) (found []site) {
 			continue
 		}
 
+		file.next = probeLine.ReplaceAll(file.old, nil)
 		inFile := f.readSite(file, server)
 		inFile.block = withIncludes(server.block, all)
 		s := f.recallSite(inFile, rec)

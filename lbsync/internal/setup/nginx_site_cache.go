@@ -13,7 +13,7 @@ const (
 // httpBlock returns the directives of the http section, with those of included files.
 func httpBlock(all []directive) (block []directive) {
 	for _, http := range findAll(all, "http") {
-		block = append(block, withIncludes(http.block, all)...)
+		block = append(block, withOwnIncludes(http.block, all)...)
 	}
 	return block
 }

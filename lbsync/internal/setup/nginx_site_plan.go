@@ -21,7 +21,9 @@ type sitePlanner struct {
 	own       []site           // the sites of init on the port
 	old       front            // their routes, before the changes
 	http      []directive      // the section that the sites inherit from
-	others    []directive      // all other server blocks
+	all       []directive      // the whole configuration
+	blocks    []directive      // all server blocks
+	others    []directive      // those outside the files of own
 	address   []netip.AddrPort // where they listen for plain HTTP; nil until it is known
 }
 
@@ -34,9 +36,11 @@ func (p *plan) sitesAt(f facts, all []directive, dir string) *sitePlanner {
 		inherited: inheritedFrom(all),
 		buffering: bufferingFor(all),
 		dir:       dir,
+		all:       all,
 		http:      httpBlock(all),
-		others:    servers(all),
+		blocks:    f.serverBlocks(all, all),
 	}
+	n.others = slices.Clone(n.blocks)
 
 	for _, s := range f.sites(all, p.written) {
 		if !n.isOnPort(s) {
@@ -133,6 +137,10 @@ func (n *sitePlanner) add() (err error) {
 		return err
 	}
 
+	if err := n.checkExistingNames(); err != nil {
+		return err
+	}
+
 	// Stop if the routes are unchanged. But a request with -host or -trusted-proxy continues even
 	// then, because repeating it adapts the sites to changed settings of nginx.
 	if n.front.equal(n.old) && n.onlyPort() && !passes {
@@ -214,6 +222,9 @@ func (n *sitePlanner) checkSharing() error {
 // checkNewName returns an error unless a site with a name fits beside the other sites at an
 // address.
 func (n *sitePlanner) checkNewName(r route, at netip.AddrPort) error {
+	if s, taken := n.siteWithName(n.blocks, r.host, at); taken {
+		return nameTaken(s, r.host)
+	}
 	sharing := n.otherSitesAt(at)
 	if len(sharing) == 0 {
 		return nil
@@ -222,10 +233,6 @@ func (n *sitePlanner) checkNewName(r route, at netip.AddrPort) error {
 	var options []string
 	keepsDefault := false // another site still gets the unknown names
 	for _, s := range sharing {
-		names := arguments(s.block, "server_name")
-		if slices.ContainsFunc(names, func(name string) bool { return strings.EqualFold(name, r.host) }) {
-			return fmt.Errorf("a site in %s has the name %s already; remove it there", s.file, r.host)
-		}
 		if !slices.Contains(addresses(s), at) {
 			return fmt.Errorf("a site in %s uses port %d on another address; set -listen to that address", s.file, at.Port())
 		}
@@ -233,7 +240,7 @@ func (n *sitePlanner) checkNewName(r route, at netip.AddrPort) error {
 
 		// Without default_server, unknown names go to a site that matches all names, or else to the
 		// first site. Included files are read in the order of their names.
-		matchesAll := slices.Contains(names, "~^")
+		matchesAll := slices.Contains(arguments(s.block, "server_name"), "~^")
 		included := filepath.Dir(s.file) != filepath.Dir(n.target.Nginx.Main)
 		readEarlier := included && s.file < filepath.Join(n.dir, n.stem(r))
 		if matchesAll || readEarlier {
@@ -380,6 +387,7 @@ func (n *sitePlanner) create(s site) error {
 	}
 
 	s.file.add(text)
+	n.planProbes(s)
 	n.written.put(s.key(), s.text(), s.options())
 	n.balancer = append(n.balancer, s.file)
 	return nil
@@ -447,7 +455,7 @@ func (n *sitePlanner) rewriteSite(old, s site, next front) error {
 	}
 	base := old.base()
 	n.written.put(s.key(), s.text(), s.options())
-	if s.text() == base {
+	if s.text() == base && !s.file.differs() { // it differs if it has lost the line of a probe
 		return nil
 	}
 
@@ -465,6 +473,7 @@ func (n *sitePlanner) rewriteSite(old, s site, next front) error {
 	}
 	s.file.hideCopy = true
 	n.balancer = append(n.balancer, s.file)
+	n.planProbes(s)
 	return nil
 }
 

@@ -11,6 +11,7 @@ func TestPlanNginx(t *testing.T) {
 	both := files{site: "    listen 80;\n    listen [::]:80;\n    server_name \"\" ~^;"}
 	const statusSite = "/etc/nginx/conf.d/status.conf"
 	status := files{statusSite: "server { listen 127.0.0.1:80; listen [::1]:80; location / { stub_status; } }"}
+	other := func(lines string) files { return files{"/etc/nginx/conf.d/other.conf": "server { " + lines + " }"} }
 	for _, c := range []planCase{
 		{name: "Debian", want: both.with(files{ownFile: `reload { pid_file = "/run/nginx.pid" }`})},
 		{name: "after all other sites", files: files{nginxMain: "http { include conf.d/*.conf; include /etc/nginx/sites-enabled/*; }"},
@@ -41,6 +42,14 @@ func TestPlanNginx(t *testing.T) {
 			want: files{site: "tries 3;\n    location / {"}},
 		{name: "buffers of another site", files: files{nginxSite: "server { listen 81; proxy_buffer_size 8k; }"}, want: files{site: largeHeadersLine}},
 		{name: "name of another site", request: shop, files: files{nginxSite: "server { server_name Shop.test; }"}, refusal: "has the name shop.test already"},
+		{name: "name with its subdomains", request: shop, files: other("server_name .shop.test;"), refusal: "has the name shop.test already"},
+		{name: "name in an included file", request: shop, refusal: "has the name shop.test already",
+			files: other("include names;").with(files{"/etc/nginx/names": "server_name shop.test;"})},
+		{name: "name of this host", request: shop, refusal: "has the name shop.test already",
+			files: other("server_name $hostname;").with(files{"/proc/sys/kernel/hostname": "shop.test\n"})},
+		{name: "address in an included file", refusal: "-take-over", files: other("include ports;").with(files{"/etc/nginx/ports": "listen 80;"})},
+		{name: "name within wildcards", request: plainShop, files: other("server_name .test *.shop.test shop.* ~shop;"), want: files{shopSite: ""}},
+		{name: "name on another port", request: plainShop, files: other("listen 81; server_name .shop.test;"), want: files{shopSite: ""}},
 		{name: "name before the default site", request: shop, files: files{nginxSite: "server { listen 80; }"}, refusal: "add default_server"},
 		{name: "name beside a status page", request: plainShop, files: status, want: files{shopSite: "listen 80;\n    listen [::]:80;"}},
 		{name: "all names beside a status page", files: status, want: both},

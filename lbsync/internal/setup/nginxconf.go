@@ -86,16 +86,24 @@ func arguments(list []directive, name string) (all []string) {
 
 // withIncludes returns directives with the content of the included files in the place of each
 // include, at any depth. all is the parsed output of "nginx -T".
-func withIncludes(list, all []directive) (expanded []directive) {
+func withIncludes(list, all []directive) []directive {
+	expanded := withOwnIncludes(list, all)
+	for i, d := range expanded {
+		expanded[i].block = withIncludes(d.block, all)
+	}
+	return expanded
+}
+
+// withOwnIncludes is withIncludes for one level: it leaves the blocks of the directives as they are.
+func withOwnIncludes(list, all []directive) (expanded []directive) {
 	for _, d := range list {
 		if d.words[0] != "include" {
-			d.block = withIncludes(d.block, all)
 			expanded = append(expanded, d)
 			continue
 		}
 		for _, other := range all {
 			if includes(d.words[1:], filepath.Dir(all[0].file), filepath.Clean(other.file)) {
-				expanded = append(expanded, withIncludes([]directive{other}, all)...)
+				expanded = append(expanded, withOwnIncludes([]directive{other}, all)...)
 			}
 		}
 	}

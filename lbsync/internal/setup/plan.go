@@ -30,6 +30,8 @@ type facts struct {
 	// knowsLine reports whether the installed HAProxy accepts a line of a frontend or backend.
 	// After "global\n", the line is one of that section.
 	knowsLine func(line string) bool
+	// lookup returns the addresses of a host name in the configuration of nginx. It may be nil.
+	lookup func(name string) []netip.Addr
 }
 
 func (f facts) isDir(path string) bool {
@@ -65,6 +67,7 @@ type plan struct {
 	tls    []netip.AddrPort // where it has HTTPS
 	newTLS []netip.AddrPort // those of tls that are new
 	taken  []netip.AddrPort // by other sites of nginx
+	probes []probe          // for the new sites of nginx
 	// routedHosts are the new names of -host for which the port has used routes from tags until now.
 	routedHosts []string
 	// backendMode is that of HAProxy's backend, which the request need not name.

@@ -26,6 +26,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"slices"
@@ -155,6 +157,10 @@ func (r *run) makePlan(ctx context.Context) (err error) {
 		r.plan, err = planHAProxy(r.facts)
 	} else {
 		r.http2 = installedHTTP2(ctx, r.Timeout)
+		r.lookup = func(name string) []netip.Addr {
+			found, _ := net.DefaultResolver.LookupNetIP(ctx, "ip", name) // nginx has just resolved it
+			return found
+		}
 		r.plan, err = planNginx(ctx, r.facts, dumpNginx)
 	}
 	if err != nil {
