@@ -121,7 +121,7 @@ func (j *calls) publish(hosts ...string) {
 
 func (j *calls) setUpServices() {
 	j.publish(firstServers...)
-	j.enter(callAService, "-listen :8080", sharedBalancers...)
+	j.follow(callAService, "-listen 10.0.0.100:8080", sharedBalancers...)
 	for _, host := range sharedBalancers {
 		initGRPC := j.script(callAService, "-mode grpc")
 		j.run(host, initGRPC)
@@ -352,5 +352,6 @@ func (j *calls) removal() {
 	j.run(edge, "sudo gossip-lbsync init haproxy -service orders -remove")
 	j.run(edge, "! sudo grep orders /etc/haproxy/{haproxy,lbsync}.cfg /etc/gossip/lbsync.hcl")
 	j.await(edge, "ss -Hltn sport :9000 | { ! grep .; }", "")
-	j.await(outside, "curl -fsS http://edge:8080/", "web-")
+	j.await(outside, "curl -fsS "+sharedHTTP, "web-")
+	j.await(edge, "ss -Hltn sport :8080", "10.0.0.100:8080")
 }
