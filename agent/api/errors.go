@@ -25,7 +25,7 @@ const (
 	ErrWriteRate ProtocolError = "too many writes; wait and try again, write less often, or raise kv_write_rate"
 	// ErrProtected begins the error of a write that would change a protected key.
 	ErrProtected ProtocolError = "only rollouts may change a protected key"
-	// ErrUncopied begins the error of a change that has taken effect, but that no other member is known
+	// ErrUncopied is in the error of a change that has taken effect, but that no other member is known
 	// to have. See KVWriteResponse.Uncopied.
 	ErrUncopied ProtocolError = "the change is saved only here, and is lost if this host does not reach its cluster again"
 )

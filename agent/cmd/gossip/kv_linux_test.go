@@ -101,7 +101,7 @@ func TestKVKill(t *testing.T) {
 	}
 }
 
-// TestKVFullDisk: with a full disk, the agent keeps entries in memory and reports this. When there
+// TestKVFullDisk: with a full disk, a single agent keeps entries in memory, and writes fail. When there
 // is space again, it saves them.
 func TestKVFullDisk(t *testing.T) {
 	t.Parallel()
@@ -142,8 +142,18 @@ func TestKVFullDisk(t *testing.T) {
 			break
 		}
 	}
-	if r.code != 0 || !strings.Contains(r.stderr, "cannot save it on its disk") || !strings.Contains(r.stderr, "no space left") {
-		t.Errorf("without space: got %+v", r)
+	wantOnlyInMemory := func(what string, r ran) {
+		t.Helper()
+		if r.code != 1 || !strings.Contains(r.stderr, "only in the memory") || !strings.Contains(r.stderr, "no space left") {
+			t.Errorf("%s without space: got %+v", what, r)
+		}
+	}
+	wantOnlyInMemory("put", r)
+	file := exportFile(t, []api.Entry{{Key: "imported", Value: []byte("x")}})
+	for _, args := range [][]string{
+		{"put", "-wait", "awaited", "x"}, {"put", "-wait", "awaited", "x"}, {"rm", "first"}, {"import", file}, {"import", file},
+	} {
+		wantOnlyInMemory(fmt.Sprint(args), runProgram(t, "gossip", append([]string{"kv", args[0], "-rpc-addr=" + rpc}, args[1:]...)...))
 	}
 	req, err := http.NewRequestWithContext(t.Context(), http.MethodPut, "http://"+web+"/v1/kv/http", strings.NewReader("x"))
 	if err != nil {

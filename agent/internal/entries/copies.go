@@ -175,8 +175,13 @@ func (rep *Replicator) noteReturned(e *kv.Entry) {
 	}
 }
 
-// awaitCopy returns when other members have the entries of a write, or when no other member could
-// have them. Otherwise it returns why the entries may be only on this host.
+// isAlone reports whether the agent lists no other live member that could take a copy.
+func isAlone(snap *view.Snapshot) bool {
+	return len(snap.RandomPeers(1, (*view.Member).RunsGossip)) == 0
+}
+
+// awaitCopy returns when other members have the entries of a write, or when the agent has no cluster
+// that could have them. Otherwise it returns why the entries may be only on this host.
 func (rep *Replicator) awaitCopy(ctx context.Context, w *copyWaiter) error {
 	for {
 		select {
@@ -186,11 +191,13 @@ func (rep *Replicator) awaitCopy(ctx context.Context, w *copyWaiter) error {
 		}
 
 		snap := rep.cfg.View.Roster()
-		alone := len(snap.RandomPeers(1, (*view.Member).RunsGossip)) == 0
+		alone := isAlone(snap)
 		switch {
-		case alone && snap.Confidence.Isolated:
+		case alone && (snap.Confidence.Isolated || snap.Confidence.Rejoining):
+			// Its cluster may run without it, as when the hosts return one by one after a power failure.
 			return errors.New(snap.Confidence.Distrust())
 		case alone:
+			// This is a single host, or a new one before its first join.
 			return nil
 		case rep.copies.expired(w):
 			return fmt.Errorf("no other member has confirmed it within %v", copyWait)

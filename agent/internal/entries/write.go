@@ -16,12 +16,13 @@ import (
 	"github.com/gossip/gossip/agent/internal/entries/kv"
 )
 
-// saveWait is how long a write waits for the disk.
+// saveWait is how long a write waits for the disk, if other members can take a copy.
 const saveWait = 2 * time.Second
 
 // Write applies the writes of a client, all or none, and sends the changes to the other members. It
 // waits until they are saved on this host, and until another member has them. If only one of these
-// waits fails, resp.Unsaved or resp.Uncopied has the reason.
+// waits fails, resp.Unsaved or resp.Uncopied has the reason. An agent without other members sets both
+// if it cannot save: nothing else would keep the write.
 func (s *Store) Write(ctx context.Context, req api.KVWriteRequest) (resp api.KVWriteResponse, err error) {
 	if err := s.admission.awaitUsable(ctx); err != nil {
 		return resp, err
@@ -41,7 +42,8 @@ func (s *Store) Write(ctx context.Context, req api.KVWriteRequest) (resp api.KVW
 	if errFetch != nil && len(entries) == 0 {
 		return resp, errFetch
 	}
-	waiter := s.replicator.copies.add(s.toCopy(req))
+	toCopy := s.toCopy(req)
+	waiter := s.replicator.copies.add(toCopy)
 	defer s.replicator.copies.remove(waiter)
 	s.replicator.Spread(entries...)
 	resp = s.results(writes, entries)
@@ -54,8 +56,11 @@ func (s *Store) Write(ctx context.Context, req api.KVWriteRequest) (resp api.KVW
 	if err := s.awaitDisk(ctx); err != nil {
 		resp.Unsaved = err.Error()
 	}
+	mayBeLost := resp.Unsaved != "" && (len(resp.Entries) > 0 || len(toCopy) > 0)
 	if err := s.replicator.awaitCopy(ctx, waiter); err != nil {
 		resp.Uncopied = err.Error()
+	} else if mayBeLost && isAlone(s.cfg.View.Roster()) {
+		resp.Uncopied = "there is no other live member"
 	}
 	s.uncopied.note(resp)
 	return resp, nil
@@ -213,11 +218,18 @@ func (s *Store) awaitDisk(ctx context.Context) error {
 	if s.file == nil {
 		return s.cfg.Unusable
 	}
-	ctx, cancel := context.WithTimeout(ctx, saveWait)
+
+	// Without other members, a slow disk fails the write. So the disk gets the time of a member.
+	limit := saveWait
+	if isAlone(s.cfg.View.Roster()) {
+		limit = copyWait
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	err := s.file.Flush(ctx)
 	if errors.Is(err, context.DeadlineExceeded) {
-		return fmt.Errorf("the disk has not finished after %v", saveWait)
+		return fmt.Errorf("the disk has not finished after %v", limit)
 	}
 	return err
 }
@@ -394,7 +406,7 @@ func (s *Store) spreadAndSave(ctx context.Context, entries []*kv.Entry) error {
 // AwaitSaved waits until the changes of WriteReserved are saved on this host.
 func (s *Store) AwaitSaved(ctx context.Context) error {
 	if err := s.awaitDisk(ctx); err != nil {
-		return fmt.Errorf("the change was sent to the other members, but this agent cannot save it on its disk: %w", err)
+		return fmt.Errorf("the change has taken effect, but this agent cannot save it on its disk: %w", err)
 	}
 	return nil
 }

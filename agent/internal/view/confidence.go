@@ -19,6 +19,8 @@ type Confidence struct {
 	// Remaining means that the agent has been isolated for long, hears other members, and has no sign
 	// that the lost ones still run. It is ready again.
 	Remaining bool
+	// Rejoining means that the agent had other members in its last run, and is still searching for them.
+	Rejoining bool
 	// LastContact is when a packet from another member last arrived. Zero means never.
 	LastContact time.Time
 

@@ -35,7 +35,7 @@ func forceFlag(fs *flag.FlagSet) *bool {
 
 func warnUnsaved(c *cli.Env, reason string) {
 	if reason != "" {
-		c.Warnf("the change was sent to the other members, but this agent cannot save it on its disk: %s", output.Clean(reason))
+		c.Warnf("the change has taken effect, but this agent cannot save it on its disk: %s", output.Clean(reason))
 	}
 }
 
@@ -89,7 +89,9 @@ func kvChange(ctx context.Context, c *cli.Env, cl *client.Client, write api.KVWr
 	if err := resp.Err(); err != nil {
 		return resp, err
 	}
-	warnUnsaved(c, resp.Unsaved)
+	if len(resp.Entries) > 0 {
+		warnUnsaved(c, resp.Unsaved)
+	}
 	return resp, explainUnanswered(err, write)
 }
 

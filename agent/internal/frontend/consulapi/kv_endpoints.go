@@ -178,7 +178,7 @@ func (s *Server) write(q *query, w api.KVWrite) (answer, error) {
 	case resp.Uncopied != "":
 		return answer{}, resp.Err()
 	case resp.Unsaved != "" && len(resp.Entries) > 0: // a write that has changed nothing needs no save
-		return answer{}, errors.New("the change was sent to the other members, " +
+		return answer{}, errors.New("the change has taken effect, " +
 			"but this agent cannot save it on its disk: " + resp.Unsaved)
 	}
 	return answer{body: true}, nil

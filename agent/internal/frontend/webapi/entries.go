@@ -69,7 +69,7 @@ func requiredVersion(params url.Values) (version *uint64, _ error) {
 var errOtherVersion = errors.New("nothing was written, because the entry has changed in the meantime")
 
 // errUnsaved is not the fault of the request.
-var errUnsaved = errors.New("the change was sent to the other members, but this agent cannot save it on its disk")
+var errUnsaved = errors.New("the change has taken effect, but this agent cannot save it on its disk")
 
 func (s *session) write(r *http.Request, w api.KVWrite) (any, error) {
 	force, err := option(r, "force")

@@ -197,7 +197,8 @@ func (m *model) mustCopy(o *member) bool {
 func (m *model) mustConfirm(o *member) bool {
 	peers := m.peers(o)
 	besideSerf := len(peers) == 1 && peers[0].runsSerf && passed(m.settled())
-	return m.filled == 0 && (m.healthy() || besideSerf)
+	hasNowhereToSave := o.diskFull && !slices.ContainsFunc(peers, func(h *member) bool { return !h.runsSerf })
+	return m.filled == 0 && !hasNowhereToSave && (m.healthy() || besideSerf)
 }
 
 // mayHave reports whether an agent that answers e can have w, or a write that wins against it.

@@ -186,7 +186,10 @@ func Waits(now time.Time, members []*view.Member, s Search, st Store, c *view.Co
 
 // awaitMembers adds the reason why the agent does not have the members of its cluster yet, if any.
 func (s Search) awaitMembers(now time.Time, c *view.Confidence) {
-	onlySavedMembersLeft := s.Seeded && !s.WaitUntil.IsZero()
+	hadMembers := !s.WaitUntil.IsZero()
+	c.Rejoining = hadMembers && !c.Synced
+
+	onlySavedMembersLeft := s.Seeded && hadMembers
 	switch {
 	case s.Predecessor.IsValid():
 		c.Await(view.WaitSeeds, s.NameTaken())

@@ -15,6 +15,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/simulation/clustertest"
 	"github.com/gossip/gossip/agent/internal/simulation/harness"
 	"github.com/gossip/gossip/agent/internal/simulation/inmemory"
+	"github.com/gossip/gossip/agent/internal/view/ready"
 )
 
 // withAgents runs a test with agents that know each other, and that have a common store.
@@ -170,6 +171,66 @@ func TestWriteNeedsNoCopyWithoutLiveMembers(t *testing.T) {
 			})
 		})
 	}
+}
+
+// After a power failure, the first host returns before the others.
+func TestWriteWhileWaitingForSavedMembers(t *testing.T) {
+	for name, tc := range map[string]struct {
+		seeds []int
+		after time.Duration
+	}{
+		"without seeds":                  {nil, 0},
+		"with seeds":                     {[]int{1}, 0},
+		"only its seeds keep it waiting": {[]int{1}, 10 * time.Minute},
+	} {
+		t.Run(name, func(t *testing.T) {
+			clustertest.WithFleet(t, func(t *testing.T, f clustertest.Fleet) {
+				prod := clustertest.Place{Name: "prod"}
+				f.Run(prod, 1)
+				f.Run(prod.With(1), 0, 2)
+				f.Must(change(f.Cluster, put("first")))
+				f.Down(0, 1, 2)
+
+				f.Run(prod.With(tc.seeds...), 0)
+				time.Sleep(tc.after)
+				if err := change(f.Cluster, put("a")); !errors.Is(err, api.ErrUncopied) {
+					t.Errorf("got %v", err)
+				}
+
+				f.Run(prod, 1, 2)
+				f.AwaitEntries("a=v first=v", 5*time.Minute)
+				f.Must(change(f.Cluster, put("a")))
+			})
+		})
+	}
+}
+
+func TestAgentWithoutClusterConfirmsWrites(t *testing.T) {
+	for name, seeds := range map[string][]int{"a single host": nil, "a boot script before the first join": {1}} {
+		t.Run(name, func(t *testing.T) {
+			clustertest.WithFleet(t, func(_ *testing.T, f clustertest.Fleet) {
+				for _, key := range []string{"first-start", "restart"} {
+					f.Up(clustertest.Place{Seeds: seeds}, 0)
+					f.Must(change(f.Cluster, put(key)))
+					f.Down(0)
+				}
+			})
+		})
+	}
+}
+
+// The wait for the saved members has an end, so that the last of two hosts can work alone.
+func TestWriteAfterWaitingForSavedMembers(t *testing.T) {
+	clustertest.WithFleet(t, func(_ *testing.T, f clustertest.Fleet) {
+		var p clustertest.Place
+		f.Run(p, 0)
+		f.Run(p.With(0), 1)
+		f.Down(0, 1)
+
+		f.Run(p, 0)
+		time.Sleep(ready.RejoinLimit)
+		f.Must(change(f.Cluster, put("a")))
+	})
 }
 
 // The agent still lists the silent members as alive, and later appears isolated.
