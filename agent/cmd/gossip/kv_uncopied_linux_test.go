@@ -46,7 +46,7 @@ func TestClientsFailWithoutCopy(t *testing.T) {
 	}
 	clients.Wait()
 	wantRun(t, a, 1, text, "kv", "put", "command", value+"2")
-	wantRun(t, a, 1, "a plain repeat would undo it; repeat it with -version ", "kv", "rollback", "command")
+	wantRun(t, a, 1, "repeat it with -version ", "kv", "rollback", "command")
 
 	wantRun(t, a, 0, "Deleted 4", "kv", "rm", "-recursive", "fill/")
 	wantRun(t, a, 0, "1 are equal", "kv", "import", file)
