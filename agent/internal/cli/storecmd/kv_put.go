@@ -4,8 +4,6 @@ import (
 	"context"
 	"flag"
 	"fmt"
-	"io"
-	"os"
 	"strings"
 
 	"github.com/gossip/gossip/agent/api"
@@ -20,8 +18,9 @@ func kvPutCommand() *cli.Command {
 		Args:     "[options] key [value|@file|-]",
 		Synopsis: "Write a value",
 		Help: `Write the value of a key. @FILE reads the value from a file, - from standard input. The default is
-an empty value, which replaces another value only with -if-version. The exit code is 0 when another
-member has the value, too, or if there is no other live member.
+an empty value, but a key with = or unread bytes on standard input require a value, such as "". An
+empty value replaces another value only with -if-version. The exit code is 0 when another member has
+the value, too, or when a single host has saved it.
 
 With -wait, wait until all live members have the value and their entry handlers have succeeded,
 and show the result of each member. If a member does not have the value, or if a handler has failed
@@ -40,17 +39,14 @@ value, or if this agent is isolated. Members that run Serf are ignored.`,
 					return cli.Usagef("give a key and a value, @FILE, or -")
 				}
 
+				if len(args) == 1 {
+					if err := checkValueOmitted(ctx, c, args[0]); err != nil {
+						return err
+					}
+				}
 				value, err := c.ReadValue(cli.ArgumentAt(args, 1))
 				if err != nil {
 					return err
-				}
-				if len(args) == 1 && strings.Contains(args[0], "=") {
-					c.Warnf("the key is %q, and its value is empty; put a space between the key and the value", args[0])
-				} else if len(args) == 1 && redirected(c.Stdin) {
-					// The input is not read without -, because it may be that of a loop in a
-					// script.
-					c.Warnf("the value is empty, because standard input is read only with -, as in '%s'",
-						c.User().Command("gossip kv put", phrase.Argument(args[0], "KEY"), "-"))
 				}
 
 				write := api.KVWrite{Key: args[0], Value: value, If: *o.version, Protect: *protect}
@@ -60,6 +56,25 @@ value, or if this agent is isolated. Members that run Serf are ignored.`,
 			}
 		},
 	}
+}
+
+// checkValueOmitted returns an error if a command line without a value seems to have one elsewhere.
+func checkValueOmitted(ctx context.Context, c *cli.Env, key string) error {
+	suggestion := func(key, value string) string {
+		return c.User().Command("gossip kv put", phrase.Argument(key, "KEY"), value)
+	}
+	const ifIntended = `for an empty value, add ""`
+
+	// The text after = may be a password, so the error does not repeat it.
+	if name, _, found := strings.Cut(key, "="); found {
+		return cli.Usagef("nothing was changed: put a space between the key and the value instead of =, as in '%s'; %s",
+			suggestion(name, "VALUE"), ifIntended)
+	}
+	if c.HasUnreadInput(ctx) {
+		return cli.Usagef("nothing was changed: standard input is read only with -, as in '%s'; %s",
+			suggestion(key, "-"), ifIntended)
+	}
+	return nil
 }
 
 // kvPut is kvWrite, but replaces no value by an empty one without -if-version. That is what a failed
@@ -77,14 +92,4 @@ func kvPut(ctx context.Context, c *cli.Env, cl *client.Client, write api.KVWrite
 		}
 	}
 	return kvWrite(ctx, c, cl, write, o)
-}
-
-// redirected reports whether an input is a pipe or a file.
-func redirected(in io.Reader) bool {
-	f, ok := in.(*os.File)
-	if !ok {
-		return false
-	}
-	info, err := f.Stat()
-	return err == nil && (info.Mode().IsRegular() || info.Mode()&os.ModeNamedPipe != 0)
 }
