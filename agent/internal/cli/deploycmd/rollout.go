@@ -170,7 +170,12 @@ after that promotion. The agent coordinates the rollout, which continues if you 
 					follow: !*detach && !*dryRun,
 					goal:   api.RolloutPromoted,
 					intro:  planText,
-					send:   func(cl *client.Client) (api.Rollout, error) { return cl.RolloutStart(ctx, req) },
+					send: func(cl *client.Client) (api.Rollout, error) {
+						if err := cli.CheckNewKey(ctx, cl, req.Key); err != nil {
+							return api.Rollout{}, err
+						}
+						return cl.RolloutStart(ctx, req)
+					},
 				})
 			}
 		},

@@ -51,6 +51,9 @@ value, or if this agent is isolated. Members that run Serf are ignored.`,
 
 				write := api.KVWrite{Key: args[0], Value: value, If: *o.version, Protect: *protect}
 				return r.Run(ctx, "Error writing entry", func(cl *client.Client) (any, string, error) {
+					if err := cli.CheckNewKey(ctx, cl, write.Key); err != nil {
+						return nil, "", err
+					}
 					return kvPut(ctx, c, cl, write, o)
 				})
 			}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/gossip/gossip/agent/api"
 	ops "github.com/gossip/gossip/agent/internal/backend"
+	"github.com/gossip/gossip/agent/x/entrykey"
 )
 
 // putEntry writes the body as the value. Unlike Consul's API, it has the key in a parameter: a proxy
@@ -80,6 +81,11 @@ func (s *session) write(r *http.Request, w api.KVWrite) (any, error) {
 		return nil, err
 	}
 	if w.If, err = requiredVersion(r.URL.Query()); err != nil {
+		return nil, err
+	}
+
+	createsKey := !w.Delete && w.If != nil && *w.If == 0
+	if err := entrykey.CheckNew(w.Key); err != nil && createsKey {
 		return nil, err
 	}
 

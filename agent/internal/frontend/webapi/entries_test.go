@@ -27,7 +27,7 @@ func (*versioned) KVHistory(_ context.Context, req api.KVHistoryRequest) (api.KV
 
 func (b *versioned) KVWrite(_ context.Context, req api.KVWriteRequest) (api.KVWriteResponse, error) {
 	w := req.Writes[0]
-	have := map[string]uint64{"a": 7, "raced": 8}[w.Key]
+	have := map[string]uint64{"a": 7, "/a": 7, "raced": 8}[w.Key]
 	switch {
 	case w.If != nil && !b.members.Load().Confidence.Synced && !req.LocalConditions:
 		return api.KVWriteResponse{}, context.DeadlineExceeded
@@ -52,6 +52,8 @@ func TestWriteWithAVersion(t *testing.T) {
 		{joined, "put?key=a&if=0", 409},
 		{joined, "put?key=a&if=", 400},
 		{joined, "put?key=a&if=-1", 400},
+		{joined, "put?key=/new&if=0", 400},
+		{joined, "put?key=/a&if=7", 200},
 		{joined, "delete?key=a", 200},
 		{joined, "delete?key=a&if=7", 200},
 		{joined, "delete?key=a&if=6", 409},
