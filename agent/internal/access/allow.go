@@ -22,6 +22,9 @@ type Caller struct {
 	// Unprivileged callers are users of this host outside admin_group. They have the level Write only
 	// for tags, services and checks, which start no handler and run no command.
 	Unprivileged bool
+	// Advice is set for an unprivileged caller whom neither sudo nor admin_group would help. It says why,
+	// and what to do instead.
+	Advice string
 	// DiscoverOnly callers have the level Read, apart from values, events and load balancers. See Discover.
 	DiscoverOnly bool
 	// Unchecked callers have no level, because the agent cannot tell now whether their token is valid.
@@ -175,7 +178,11 @@ type DeniedError struct {
 }
 
 func (e *DeniedError) Error() string {
-	return fmt.Sprintf("Permission denied: %s %s to %s", e.Caller.Name, e.Reason(), e.Request())
+	text := fmt.Sprintf("Permission denied: %s %s to %s", e.Caller.Name, e.Reason(), e.Request())
+	if e.Caller.Advice != "" {
+		text += "; " + e.Caller.Advice
+	}
+	return text
 }
 
 // Request returns what the caller has tried.
@@ -196,6 +203,9 @@ func (e *DeniedError) Reason() string {
 
 // Lacks returns why a caller does not have a level, in words that follow its name.
 func (c Caller) Lacks(needs Level) string {
+	if c.Advice != "" {
+		return "needs a token of level " + needs.String()
+	}
 	if c.Unprivileged {
 		return "is not in admin_group, and needs that or a token of level " + needs.String()
 	}

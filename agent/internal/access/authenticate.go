@@ -31,12 +31,22 @@ type Config struct {
 	DiscoverOnly bool
 	// Admins, unless nil, identifies the local user of a connection. Admins have the level Operate.
 	// Other users have at most Write, and are unprivileged.
-	Admins func(net.Conn) (user string, admin bool)
+	Admins Identify
 	// AdminGroup names the group of Admins. Open connections are identified again if it changes.
 	AdminGroup string
 	// Failed is called once for each new error of the file; it may be nil. If the file is missing,
 	// its tokens are revoked. After other errors, they stay valid.
 	Failed func(error)
+}
+
+// Identify returns the user at the other end of a local connection, or the zero User if that is unknown.
+type Identify func(net.Conn) User
+
+// User is a user of this host.
+type User struct {
+	Name   string
+	Admin  bool
+	Advice string // see Caller.Advice
 }
 
 // Client is what the agent knows of a client.
@@ -55,8 +65,7 @@ type Peer struct {
 	mu    sync.Mutex
 	known bool   // the user was looked up
 	group string // the AdminGroup at the time of the lookup
-	user  string
-	admin bool
+	user  User
 }
 
 // policy is a Config with the tokens of its file. It is immutable.
@@ -121,17 +130,16 @@ func (p *policy) localCaller(peer *Peer) Caller {
 	if !peer.known || peer.group != p.AdminGroup {
 		peer.known = true
 		peer.group = p.AdminGroup
-		peer.user, peer.admin = p.Admins(peer.Conn)
+		peer.user = p.Admins(peer.Conn)
 	}
 
-	if peer.user != "" {
-		caller.Name = "user:" + peer.user
+	if peer.user.Name != "" {
+		caller.Name = "user:" + peer.user.Name
 	}
-	if peer.admin {
-		caller.Level = Operate
-		caller.Unprivileged = false
-		caller.DiscoverOnly = false
+	if peer.user.Admin {
+		return Caller{Name: caller.Name, Level: Operate}
 	}
+	caller.Advice = peer.user.Advice
 	return caller
 }
 

@@ -123,7 +123,7 @@ func TestAdmins(t *testing.T) {
 		defaultLevel Level
 		want         string
 	}{{true, None, "read services entries scripts events"}, {false, Operate, "read services"}, {false, Read, "read"}, {false, None, ""}} {
-		g, err := New(Config{Default: tc.defaultLevel, Admins: func(net.Conn) (string, bool) { return "u", tc.admin }})
+		g, err := New(Config{Default: tc.defaultLevel, Admins: func(net.Conn) User { return User{Name: "u", Admin: tc.admin} }})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -254,7 +254,7 @@ func TestCertificateGetsItsHighestLevel(t *testing.T) {
 
 func TestUnknownLocalUserIsUnprivileged(t *testing.T) {
 	t.Parallel()
-	notFound := func(net.Conn) (string, bool) { return "", false }
+	notFound := func(net.Conn) User { return User{} }
 	g := newGuard(t, Config{Default: Operate, Admins: notFound})
 	want := Caller{Name: Anonymous, Level: Write, Unprivileged: true}
 	for name, peer := range map[string]*Peer{"no connection": nil, "a failed lookup": {}} {

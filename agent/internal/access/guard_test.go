@@ -17,9 +17,9 @@ func TestAdminGroupAppliesToOpenConnections(t *testing.T) {
 	t.Parallel()
 	lookups := 0
 	config := func(group string) Config {
-		return Config{Default: Operate, AdminGroup: group, Admins: func(net.Conn) (string, bool) {
+		return Config{Default: Operate, AdminGroup: group, Admins: func(net.Conn) User {
 			lookups++
-			return "alice", group == "ops"
+			return User{Name: "alice", Admin: group == "ops"}
 		}}
 	}
 	g, err := New(Config{Default: Operate})
@@ -171,7 +171,7 @@ func TestConnectionEndsIfItsUserLosesPrivileges(t *testing.T) {
 	open := isOpen(t, g, Client{Local: true, Peer: &Peer{}})
 
 	// The level stays Write.
-	reload(t, g, Config{Default: Write, Admins: func(net.Conn) (string, bool) { return "u", false }})
+	reload(t, g, Config{Default: Write, Admins: func(net.Conn) User { return User{Name: "u"} }})
 	g.Check()
 	if open() {
 		t.Error("the connection keeps its privileges")

@@ -227,8 +227,9 @@ func WithAgentFor(
 // WithAuthHint adds the cause to a refusal. The protocol has only Serf's two texts, which scripts match.
 func WithAuthHint(err error, cfg client.Config) error {
 	var hint string
-	refusal, _ := errors.AsType[*client.RemoteError](err)
 	switch {
+	case cfg.AuthKey == "" && AgentExplains(err): // sudo would not help
+		hint = "give the token with -token-file, -rpc-auth or GOSSIP_RPC_AUTH"
 	case cfg.AuthKey == "" && OverSSH(cfg.Addr):
 		hint = "give a token whose level allows this, with -token-file or GOSSIP_TOKEN_FILE, or log in as a member of admin_group"
 	case cfg.AuthKey == "":
@@ -238,7 +239,7 @@ func WithAuthHint(err error, cfg client.Config) error {
 		hint = "the token is valid, but its level or scope does not allow this; '" +
 			suggest.Command("gossip token ls") + "' shows both. " +
 			"If they do allow it, check that this agent has cluster_tokens = true"
-	case refusal != nil && refusal.Detail != "": // it has expired
+	case AgentExplains(err): // it has expired
 		hint = "create another with '" + suggest.Command("gossip token new") + "'"
 	case hasLocalToken(cfg):
 		hint = "the service gossip has left this token behind; restart the service, or delete " + cfg.AuthKeyFile
@@ -246,6 +247,12 @@ func WithAuthHint(err error, cfg client.Config) error {
 		hint = "the agent does not know this token, which may be revoked; check -token-file, -rpc-auth or GOSSIP_RPC_AUTH"
 	}
 	return fmt.Errorf("%w (%s)", err, hint)
+}
+
+// AgentExplains reports whether the agent has added the cause to a refusal.
+func AgentExplains(err error) bool {
+	refusal, ok := errors.AsType[*client.RemoteError](err)
+	return ok && refusal.Detail != ""
 }
 
 // NoteScope prints a note if a list lacks the "services" or "keys" outside the scope of the token.

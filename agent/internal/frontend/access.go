@@ -13,7 +13,6 @@ import (
 	"github.com/gossip/gossip/agent/internal/backend"
 	"github.com/gossip/gossip/agent/internal/config"
 	"github.com/gossip/gossip/agent/internal/frontend/httpserver"
-	"github.com/gossip/gossip/agent/internal/system/localuser"
 	"github.com/gossip/gossip/agent/x/suggest"
 )
 
@@ -108,11 +107,10 @@ func (f *Frontend) accessConfig(s config.Config) (cfg access.Config, err error) 
 	if err := f.checkExposure(s); err != nil {
 		return cfg, err
 	}
-	if cfg.Admins, err = f.admins(s.AdminGroup); err != nil {
-		return cfg, err
-	}
-	if cfg.Admins == nil {
+	if s.AdminGroup == "" {
 		cfg.Admins = f.defaultAdmins(s)
+	} else if cfg.Admins, err = f.groupAdmins(s.AdminGroup); err != nil {
+		return cfg, err
 	}
 
 	for name, text := range s.TLSClientLevels {
@@ -146,33 +144,6 @@ func (f *Frontend) reportExposure() {
 		f.cfg.Logs.Logger("agent.ipc").Warn(
 			"RPC is open to the network: anyone who can reach this address can control the agent; set rpc_auth, or listen on 127.0.0.1",
 			"addr", f.rpcAddr)
-	}
-}
-
-// admins returns a function that names the local user of a connection, and reports whether that user
-// is an administrator under admin_group. Without a group, it returns nil.
-func (f *Frontend) admins(groupName string) (func(net.Conn) (string, bool), error) {
-	if groupName == "" {
-		return nil, nil //nolint:nilnil // users do not differ
-	}
-	if !localuser.Supported {
-		return nil, errors.New("admin_group works only on Linux; set default_level, and use tokens")
-	}
-	group, err := localuser.GroupID(groupName)
-	if err != nil {
-		return nil, fmt.Errorf("admin_group %w", err)
-	}
-	return f.identify(group), nil
-}
-
-// identify returns the function for access.Config.Admins that asks the kernel.
-func (f *Frontend) identify(group int) func(net.Conn) (string, bool) {
-	return func(conn net.Conn) (string, bool) {
-		name, admin, err := localuser.Identify(conn, group)
-		if err != nil {
-			f.log.Warn("the user of a client is unknown, so it is outside admin_group", "client", conn.RemoteAddr(), "err", err)
-		}
-		return name, admin
 	}
 }
 

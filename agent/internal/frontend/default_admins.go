@@ -3,6 +3,7 @@ package frontend
 import (
 	"net"
 
+	"github.com/gossip/gossip/agent/internal/access"
 	"github.com/gossip/gossip/agent/internal/config"
 	"github.com/gossip/gossip/agent/internal/system/localuser"
 )
@@ -10,23 +11,36 @@ import (
 // canIdentify is localuser.Works. A test replaces it, because it cannot unload a kernel module.
 var canIdentify = localuser.Works
 
-// defaultAdmins returns access.Config.Admins for settings without admin_group. If these say nothing
-// about local users, only administrators may start handlers and change entries. Other users still
-// register services and update checks, so no service loses its traffic.
+// defaultAdmins returns access.Config.Admins for settings without admin_group.
 //
-// It returns nil, so that all users have the same rights, where it cannot recognize administrators.
-func (f *Frontend) defaultAdmins(s config.Config) func(net.Conn) (string, bool) {
-	chosen := s.DefaultLevel != "" || s.RPCAuth != "" || s.SocketGroup != "" || s.SocketMode != ""
-	if chosen || !f.rpcOnLoopback() {
+// Any local user can reach the agent's ports, and an event or an entry starts handlers on all hosts.
+// So by default, only administrators may send those. Other users can still register services and
+// update checks, so no service loses its traffic.
+//
+// The result nil means that the agent does not tell users apart: all get default_level.
+func (f *Frontend) defaultAdmins(s config.Config) access.Identify {
+	// The operator has chosen what local users may do.
+	if s.DefaultLevel != "" || s.RPCAuth != "" || s.SocketGroup != "" || s.SocketMode != "" {
 		return nil
 	}
-	switch {
-	case f.cfg.LocalToken != "": // administrators send that token
-		return func(net.Conn) (string, bool) { return "", false }
-	case canIdentify():
-		return f.identify(localuser.NoGroup)
+
+	// A limit would have no effect if users can avoid it.
+	if !f.rpcOnLoopback() {
+		return nil
 	}
-	return nil
+
+	// The service on Windows and macOS recognizes administrators by its local token, which only they can
+	// read. So each client that comes without a token is an ordinary user.
+	if f.cfg.LocalToken != "" {
+		return func(net.Conn) access.User { return access.User{} }
+	}
+
+	// If the kernel names no user, a limit would also lock out root.
+	if !canIdentify() {
+		return nil
+	}
+
+	return f.identifyByKernel(localuser.NoGroup)
 }
 
 // rpcOnLoopback reports whether RPC listens on a loopback address of the real network. At any other TCP

@@ -244,6 +244,8 @@ func explainDeployError(
 			"repeat the command to follow it, or see '%s'", user.Command("gossip deploy", name))
 	case errors.Is(err, api.ErrInvalidToken): // it has expired or was revoked during the deploy
 		return cli.WithAuthHint(err, cfg)
+	case errors.Is(err, client.ErrAuth) && cli.AgentExplains(err):
+		return cli.WithAuthHint(err, cfg)
 	case errors.Is(err, client.ErrAuth):
 		hint := "use " + cli.HintsFor(runtime.GOOS).Sudo + "-token-file with a token of"
 		if cfg.AuthKey != "" {

@@ -288,7 +288,7 @@ func TestHandlerOfTheLongestPrefixAnswers(t *testing.T) {
 // token that a check sends, so that token must not lift the limit.
 func TestHealthCheckWithAnIgnoredTokenMayOnlyRead(t *testing.T) {
 	t.Parallel()
-	d := newDirect(t, access.Config{Admins: func(net.Conn) (string, bool) { return "gossip", true }})
+	d := newDirect(t, access.Config{Admins: func(net.Conn) access.User { return access.User{Name: "gossip", Admin: true} }})
 	for method, want := range map[string]string{"GET": "read", "PUT": "refused"} {
 		if got := d.level(request(t, method, "/v1/x", fromCheck, "X-Consul-Token: any")); got != want {
 			t.Errorf("%s: got %s, want %s", method, got, want)

@@ -241,6 +241,8 @@ func (s *Server) serveRestricted(
 func (s *Server) denyPermission(w http.ResponseWriter, r *http.Request, caller access.Caller, needs access.Level, hint string) {
 	if expiry := caller.Expiry(); expiry != "" {
 		hint = "; " + expiry
+	} else if caller.Advice != "" {
+		hint = "; " + caller.Advice
 	} else if caller.Unprivileged {
 		hint = ", or a user in admin_group"
 	}

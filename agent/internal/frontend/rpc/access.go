@@ -65,6 +65,7 @@ func (c *conn) setCaller(client access.Client, caller access.Caller) {
 	caller.Addr = c.name
 	c.caller = caller.Name
 	c.level = caller.Level
+	c.advice = caller.Advice
 	c.backend = c.srv.open(caller)
 }
 
@@ -116,7 +117,7 @@ func (c *conn) auditRefusal(caller, command string) {
 func (c *conn) run(cmd command, h api.RequestHeader, body []byte) (answer, error) {
 	a, err := cmd.run(c, h, body)
 	if access.Denied(a.err) {
-		return answer{err: api.ErrAuthRequired}, nil
+		return answer{err: api.ErrAuthRequired, detail: c.advice}, nil
 	}
 	return a, err
 }

@@ -40,6 +40,7 @@ type conn struct {
 	greeted  bool         // the handshake is done
 	caller   string       // the name of the caller
 	level    access.Level // what the client may do after the handshake
+	advice   string       // the detail of each refusal; see access.Caller
 	backend  Backend      // for this client; nil before the handshake
 	unwatch  func()       // stops watching the token
 	bodyless bool         // the last command has no body, but the client may send one
@@ -203,7 +204,7 @@ func (c *conn) serveRequest() bool {
 		}
 	}
 	if refusal != "" {
-		return c.reply(h.Seq, answer{err: refusal})
+		return c.reply(h.Seq, answer{err: refusal, detail: c.advice})
 	}
 
 	metrics.IncrCounter([]string{"agent", "ipc", "command"}, 1)

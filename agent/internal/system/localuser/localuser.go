@@ -26,9 +26,15 @@ func GroupID(group string) (int, error) {
 	return n, nil
 }
 
-// Identify returns the name of the user at the other end of a Unix socket or a loopback connection.
-// trusted reports whether that is root, the user of this program, or a member of the group.
-func Identify(conn net.Conn, group int) (name string, trusted bool, err error) {
+// User is the user at the other end of a connection.
+type User struct {
+	ID      int
+	Name    string
+	Trusted bool // it is root, the user of this program, or a member of the group
+}
+
+// Identify returns the user at the other end of a Unix socket or a loopback connection.
+func Identify(conn net.Conn, group int) (User, error) {
 	// Unwrap the connection, for example from TLS.
 	for {
 		wrapper, ok := conn.(interface{ NetConn() net.Conn })
@@ -39,16 +45,15 @@ func Identify(conn net.Conn, group int) (name string, trusted bool, err error) {
 	}
 	uid, err := peerID(conn)
 	if err != nil {
-		return "", false, err
+		return User{}, err
 	}
 
-	name = strconv.Itoa(uid)
-	trusted = uid == 0 || uid == os.Geteuid()
-	if u, err := user.LookupId(name); err == nil {
+	found := User{ID: uid, Name: strconv.Itoa(uid), Trusted: uid == 0 || uid == os.Geteuid()}
+	if u, err := user.LookupId(found.Name); err == nil {
 		groups, _ := u.GroupIds() // without them, only the primary group counts
 		groups = append(groups, u.Gid)
-		name = u.Username
-		trusted = trusted || slices.Contains(groups, strconv.Itoa(group))
+		found.Name = u.Username
+		found.Trusted = found.Trusted || slices.Contains(groups, strconv.Itoa(group))
 	}
-	return name, trusted, nil
+	return found, nil
 }
