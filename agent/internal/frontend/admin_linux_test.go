@@ -3,6 +3,8 @@ package frontend_test
 import (
 	"errors"
 	"fmt"
+	"io"
+	"net/http"
 	"os"
 	"os/exec"
 	"os/user"
@@ -65,6 +67,50 @@ func TestUserOutsideAdminGroup(t *testing.T) {
 			}
 			if got := f.http("", "GET", path, ""); got.refused {
 				t.Errorf("%s, %s as root: got %+v", level, path, got)
+			}
+		}
+	}
+}
+
+// The proxy runs as the agent's user, who is an administrator like root.
+func TestProxyPassesNoRightsOfItsUser(t *testing.T) {
+	t.Parallel()
+	const list, value, write = "GET /v1/kv/?keys", "GET /v1/kv/mine/key", "PUT /v1/kv/a"
+	for level, allowed := range map[string][]string{"none": nil, "discover": {list}, "read": {list, value}, "": {list, value}} {
+		f := newFixture(t, func(cfg *agent.Config) {
+			if level != "" {
+				cfg.AdminGroup, cfg.DefaultLevel = "0", level
+			}
+		})
+		web := &http.Client{Transport: new(http.Transport)} // all requests share one connection
+		t.Cleanup(web.CloseIdleConnections)
+		send := func(request, header, token string) bool {
+			method, path, _ := strings.Cut(request, " ")
+			req, err := http.NewRequestWithContext(t.Context(), method, fmt.Sprint("http://", f.agent.HTTPAddr(), path), http.NoBody)
+			f.check(err)
+			req.Header.Set(header, "192.0.2.1")
+			req.Header.Set("X-Consul-Token", token)
+			resp, err := web.Do(req)
+			f.check(err)
+			defer resp.Body.Close()
+			if body, _ := io.ReadAll(resp.Body); strings.Contains(string(body), "admin_group") {
+				t.Errorf("%q, %s with %s: the advice does not help: %s", level, request, header, body)
+			}
+			return resp.StatusCode == http.StatusOK
+		}
+
+		for _, header := range []string{"X-Forwarded-For", "Forwarded", "X-Forwarded-Host", "X-Forwarded-Proto", "X-Real-IP", "Via"} {
+			for _, request := range []string{list, value, write} {
+				if !send(request, "X-Other", "") {
+					t.Errorf("%q, %s: refused without a proxy", level, request)
+				}
+				if got := send(request, header, ""); got != slices.Contains(allowed, request) {
+					t.Errorf("%q, %s with %s: allowed: %t", level, request, header, got)
+				}
+				// The token may be the client's, or that of a proxy with its own login.
+				if !send(request, header, f.writer) {
+					t.Errorf("%q, %s with %s: refused with a token", level, request, header)
+				}
 			}
 		}
 	}

@@ -12,7 +12,8 @@ import (
 	"github.com/gossip/gossip/examples/tests/internal/harnesstest"
 )
 
-// nginx runs nginx with nothing but proxy_pass, for / and below /tools/gossip/. It returns its port.
+// nginx runs nginx, and returns its port. The host root.test marks its requests, as the manual says.
+// Below /tools/gossip/ is nothing but proxy_pass, so the requests have the rights of the agent's user.
 // The host other.test is another site.
 func nginx(t *testing.T, a agent) string {
 	t.Helper()
@@ -28,7 +29,10 @@ func nginx(t *testing.T, a agent) string {
 		http {
 			access_log off;
 			client_body_temp_path t; proxy_temp_path t; fastcgi_temp_path t; uwsgi_temp_path t; scgi_temp_path t;
-			server { listen %[1]s; server_name root.test; location / { proxy_pass http://%[2]s:8500; } }
+			server {
+				listen %[1]s; server_name root.test;
+				location / { proxy_pass http://%[2]s:8500; proxy_set_header X-Forwarded-For $remote_addr; }
+			}
 			server { listen %[1]s default_server; location /tools/gossip/ { proxy_pass http://%[2]s:8500/; } }
 			server { listen %[1]s; server_name other.test; default_type text/html; return 200 "another site"; }
 		}`, addr, a.host)

@@ -22,6 +22,7 @@ import (
 	"net/http"
 	"net/netip"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -210,6 +211,9 @@ func (s *Server) serveRestricted(
 	if fromHealthCheck(r) && credentials.Local && withoutToken {
 		caller.Level = min(caller.Level, access.Read)
 	}
+	if caller.Unprivileged && forwarded(r) {
+		caller.Advice = "the request comes through a proxy, so the proxy's user does not count"
+	}
 	if caller.Level < needs {
 		s.denyPermission(w, r, caller, needs, hint)
 		return
@@ -278,6 +282,12 @@ func (s *Server) admitRequest(w http.ResponseWriter, r *http.Request, c *conn) b
 func (s *Server) clientOf(r *http.Request, c *conn, needs access.Level, crossOrigin bool) (client access.Client, hint string) {
 	client = access.Client{Token: token(r), TLS: r.TLS, Peer: &c.peer}
 
+	// The connection of a proxy shows the proxy's user, who may be root, and not the client. Without a
+	// known user, a request gets at most default_level.
+	if forwarded(r) {
+		client.Peer = nil
+	}
+
 	// A client could gain rights by registering a check that calls the agent. So a check counts as
 	// local only for reads, and never if a token with a scope has registered it.
 	checkWrites := fromHealthCheck(r) && needs > access.Read
@@ -295,6 +305,15 @@ func (s *Server) clientOf(r *http.Request, c *conn, needs access.Level, crossOri
 		client.Local = true
 	}
 	return client, hint
+}
+
+// proxyHeaders are the headers by which a proxy marks the requests that it forwards.
+var proxyHeaders = []string{"Forwarded", "X-Forwarded-For", "X-Forwarded-Host", "X-Forwarded-Proto", "X-Real-Ip", "Via"}
+
+// forwarded reports whether a request comes through a proxy. Any client can claim that, so it must
+// never add a right.
+func forwarded(r *http.Request) bool {
+	return slices.ContainsFunc(proxyHeaders, func(name string) bool { return r.Header[name] != nil })
 }
 
 func fromHealthCheck(r *http.Request) bool { return r.Header[access.CheckHeader] != nil }
