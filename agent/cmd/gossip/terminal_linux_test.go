@@ -41,6 +41,42 @@ func onTerminal(t *testing.T, args ...string) string {
 	return strings.ReplaceAll(string(text), "\r\n", "\n")
 }
 
+func TestUsersTextOnTerminalAndInPipe(t *testing.T) {
+	t.Parallel()
+	const raw, shown = "a\u202eb", `a\u202eb`
+	long := strings.Repeat("x", 70_000)
+	rpc, _ := startAgent(t, "gossip", "alpha", "-tag", "note="+raw)
+	inPipe := func(line string) string {
+		r := runProgram(t, "gossip", append(strings.Fields(line), "-rpc-addr", rpc)...)
+		if r.code != 0 {
+			t.Fatalf("%.100s: got %+v", line, r)
+		}
+		return r.stdout
+	}
+	inPipe("kv put " + raw + " " + raw)
+	inPipe("service register -name web -port 80 -tag " + long)
+	inPipe("service register -name api -port 81")
+
+	for _, line := range []string{"kv ls", "kv ls -format json", "kv get " + raw, "kv export", "tags ls", "members"} {
+		terminal := onTerminal(t, append(strings.Fields(line), "-rpc-addr", rpc)...)
+		if strings.Contains(terminal, raw) || !strings.Contains(terminal, shown) {
+			t.Errorf("%q: got %q on a terminal", line, terminal)
+		}
+		if pipe := inPipe(line); !strings.Contains(pipe, raw) {
+			t.Errorf("%q: got %q in a pipe", line, pipe)
+		}
+	}
+
+	if n := len(onTerminal(t, "service", "ls", "-all", "-rpc-addr", rpc)); n > 1000 {
+		t.Errorf("a terminal gets %d bytes for two services", n)
+	}
+	for _, line := range []string{"service ls -all", "service ls -all -format json"} {
+		if pipe := inPipe(line); !strings.Contains(pipe, long) || len(pipe) > len(long)+5000 {
+			t.Errorf("%s: a pipe gets %d bytes, want the whole tag, and no row padded to it", line, len(pipe))
+		}
+	}
+}
+
 func TestTerminalAndPipe(t *testing.T) {
 	t.Parallel()
 	const raw, shown = "a\x1b]0;x\a\u009b\x9b\rb\tc", `a\x1b]0;x\a\u009b\x9b\rb` + "\tc"

@@ -44,9 +44,15 @@ func (c *Env) PrintLine(v any) error {
 	return c.Printf("%s\n", text)
 }
 
+// Reportf writes to standard error. That may be a terminal even if standard output is a pipe, so the
+// text is always escaped.
+func (c *Env) Reportf(format string, args ...any) {
+	fmt.Fprint(c.Stderr, output.EscapeControls(fmt.Sprintf(format, args...)))
+}
+
 // Warnf prints a warning to standard error.
 func (c *Env) Warnf(format string, args ...any) {
-	fmt.Fprintf(c.Stderr, "Warning: %s\n", output.EscapeControls(fmt.Sprintf(format, args...)))
+	c.Reportf("Warning: %s\n", fmt.Sprintf(format, args...))
 }
 
 // WarnAbout prints each warning on a line of its own.
@@ -58,5 +64,5 @@ func (c *Env) WarnAbout(warnings []string) {
 
 // Notef prints a hint to standard error, so that the output for programs stays the same.
 func (c *Env) Notef(format string, args ...any) {
-	fmt.Fprintf(c.Stderr, "Note: %s\n", output.EscapeControls(fmt.Sprintf(format, args...)))
+	c.Reportf("Note: %s\n", fmt.Sprintf(format, args...))
 }

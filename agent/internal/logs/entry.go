@@ -7,10 +7,10 @@ import (
 	"strconv"
 	"strings"
 	"time"
-	"unicode"
-	"unicode/utf8"
 
 	"github.com/hashicorp/go-hclog"
+
+	"github.com/gossip/gossip/agent/internal/system/safetext"
 )
 
 // entry is a log message.
@@ -53,24 +53,7 @@ func (e *entry) text() string {
 		b.WriteByte('=')
 		b.WriteString(quoteIfNeeded(fmt.Sprint(value)))
 	}
-	return escapeControls(b.String())
-}
-
-func escapeControls(text string) string {
-	bad := func(r rune) bool { return unicode.IsControl(r) && r != '\t' }
-	if utf8.ValidString(text) && !strings.ContainsFunc(text, bad) {
-		return text
-	}
-	var b strings.Builder
-	for _, r := range text {
-		if bad(r) {
-			quoted := strconv.QuoteRune(r)
-			b.WriteString(quoted[1 : len(quoted)-1])
-		} else {
-			b.WriteRune(r)
-		}
-	}
-	return b.String()
+	return safetext.Line(b.String())
 }
 
 // format returns the line, with a line feed at the end.
@@ -109,7 +92,7 @@ func (e *entry) json() []byte {
 	if err := enc.Encode(fields); err != nil { // for example a float that is NaN
 		return fmt.Appendf(nil, `{"@message":%q,"@level":"error"}`+"\n", "log entry has no JSON form: "+err.Error())
 	}
-	return b.Bytes()
+	return []byte(safetext.JSON(b.String()))
 }
 
 // arg returns the key and value at i. A value without a key gets missingKey. Some types are

@@ -20,6 +20,17 @@ import (
 // Time in a synctest bubble.
 const stamp = "2000/01/01 00:00:00 "
 
+func TestNoLineIsReversed(t *testing.T) {
+	t.Parallel()
+	for _, format := range []logs.Format{logs.Text, logs.JSON} {
+		var out bytes.Buffer
+		logs.New(logs.Options{Format: format, Output: &out}).Logger("a").Info("m\u202e", "key", "k\u202e")
+		if got := out.String(); strings.Count(got, `\u202e`) != 2 {
+			t.Errorf("%s: got %q", format, got)
+		}
+	}
+}
+
 func TestTextLines(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct {

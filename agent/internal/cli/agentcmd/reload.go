@@ -3,7 +3,6 @@ package agentcmd
 import (
 	"context"
 	"flag"
-	"fmt"
 	"strings"
 
 	"github.com/gossip/gossip/agent/api"
@@ -28,10 +27,10 @@ the level operate.`,
 				return r.Run(ctx, "Error reloading the configuration", func(cl *client.Client) (any, string, error) {
 					resp, err := cl.Reload(ctx, api.ReloadRequest{})
 					for _, w := range resp.Warnings {
-						fmt.Fprintln(c.Stderr, output.Clean(w))
+						c.Reportf("%s\n", output.Clean(w))
 					}
 					if len(resp.Restart) > 0 {
-						fmt.Fprintf(c.Stderr, "Error: these settings take effect only after a restart: %s (all others were reloaded)\n",
+						c.Reportf("Error: these settings take effect only after a restart: %s (all others were reloaded)\n",
 							output.Clean(strings.Join(resp.Restart, ", ")))
 						return resp, "", cli.ErrSilent
 					}

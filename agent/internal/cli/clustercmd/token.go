@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"flag"
-	"fmt"
 	"slices"
 	"time"
 
@@ -239,7 +238,7 @@ func reportToken(c *cli.Env, resp api.TokenResponse, incomplete string) error {
 	if resp.Incomplete == "" {
 		return nil
 	}
-	fmt.Fprintf(c.Stderr, "%s: %s\n", incomplete, output.Clean(resp.Incomplete))
+	c.Reportf("%s: %s\n", incomplete, output.Clean(resp.Incomplete))
 	return cli.ErrSilent
 }
 

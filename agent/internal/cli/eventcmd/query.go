@@ -146,7 +146,7 @@ func runQuery(ctx context.Context, c *cli.Env, cl *client.Client, req api.QueryR
 		slices.Sort(result.Acks)
 		err = c.PrintJSON(result)
 	} else {
-		fmt.Fprint(c.Stderr, reasonsText(result.Reasons))
+		c.Reportf("%s", reasonsText(result.Reasons))
 		text := fmt.Sprintf("Total Responses: %d\n", responses)
 		if req.RequestAck {
 			text = fmt.Sprintf("Total Acks: %d\n", len(result.Acks)) + text

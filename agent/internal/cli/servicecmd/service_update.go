@@ -87,7 +87,7 @@ func updateService(
 			result.Warnings = append(result.Warnings, r.Text)
 			c.Warnf("%s", output.Clean(r.Text))
 		} else if r.Text != "" {
-			fmt.Fprintf(c.Stderr, "%s\n", output.Clean(r.Text))
+			c.Reportf("%s\n", output.Clean(r.Text))
 		}
 	})
 	result.Took = api.Duration(time.Since(start).Round(time.Millisecond))
@@ -167,7 +167,7 @@ func runChange(ctx context.Context, c *cli.Env, argv []string, f cli.Format) err
 		cmd.Stdout = c.Stderr // standard output must have only the JSON
 	}
 
-	fmt.Fprintf(c.Stderr, "running %s\n", output.Clean(argv[0]))
+	c.Reportf("running %s\n", output.Clean(argv[0]))
 	survivors, err := runAttached(ctx, cmd)
 	switch {
 	case len(survivors) > 0:

@@ -32,13 +32,13 @@ func reviewProtected(c *cli.Env, plan importer.Plan, o importer.Options, words p
 	case o.SkipProtected:
 		c.Warnf("skipping protected keys that differ: %s\n%s", keys, rolloutAdvice(plan.Protected[0], words.list, input))
 	case !o.Force:
-		fmt.Fprintf(c.Stderr, "%s: %s: %s\n", words.nothing, words.held, keys)
+		c.Reportf("%s: %s: %s\n", words.nothing, words.held, keys)
 		names := sortedUnique(plan.Readers)
 		if len(names) > 0 {
-			fmt.Fprintf(c.Stderr, "These members have a handler or template for such a key, or do not answer: %s\n",
+			c.Reportf("These members have a handler or template for such a key, or do not answer: %s\n",
 				output.Clean(phrase.Some(names)))
 		}
-		fmt.Fprintf(c.Stderr, "To %s the other keys, add -skip-protected. With -force, all members get all changes at once.\n%s\n",
+		c.Reportf("To %s the other keys, add -skip-protected. With -force, all members get all changes at once.\n%s\n",
 			words.verb, rolloutAdvice(plan.Protected[0], words.list, input))
 		return cli.ErrSilent
 	}
