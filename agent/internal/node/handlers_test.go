@@ -96,7 +96,8 @@ func TestStatusReportsBlockedEvents(t *testing.T) {
 		time.Sleep(2 * time.Minute)
 		expect("while no event waits", false)
 		f.send("purge", "d")
-		expect("while an event waits", true)
+		time.Sleep(time.Minute)
+		expect("when an event has waited a minute", true)
 		f.expectStarted("behind the slow handler", "4m:a 1s:b 5m:c")
 
 		time.Sleep(4 * time.Minute)

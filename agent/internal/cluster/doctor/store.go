@@ -96,7 +96,7 @@ func (s Stores) Examine(name string) []api.Finding {
 	// A long job is no fault. The text names neither script nor event, which not each reader may see.
 	if m.BlockedEvents > 0 {
 		add("events", api.LevelWarn, codes.EventsBlocked,
-			"an event handler has run for over a minute, and later events wait for it",
+			"events have waited for their handlers for over a minute",
 			"the log of that agent names the slow script; end it if it hangs, and set handler_timeout; "+
 				"add parallel to the filter of a long job")
 	}

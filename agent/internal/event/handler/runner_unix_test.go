@@ -398,7 +398,7 @@ func TestFullQueue(t *testing.T) {
 		t.Fatal(err)
 	}
 	r.finish()
-	if got := r.read("out"); got != "user0\nmember-leave\nuser6\nuser7\nmember-join\nuser8\n" {
+	if got := r.read("out"); got != "user0\nmember-leave\nmember-join\nuser6\nuser7\nuser8\n" {
 		t.Errorf("the script saw %q", got)
 	}
 	if n := strings.Count(r.out.String(), "too slow"); n != 1 {
