@@ -13,6 +13,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/entries/kvhandler"
 	"github.com/gossip/gossip/agent/internal/system/life"
 	"github.com/gossip/gossip/agent/internal/system/phrase"
+	"github.com/gossip/gossip/agent/internal/view"
 	"github.com/gossip/gossip/agent/x/safefile"
 	"github.com/gossip/gossip/agent/x/suggest"
 )
@@ -170,7 +171,7 @@ func (c *CatchUp) beat(ctx context.Context) {
 // of traffic, it keeps the reason that users see up to date. It reports false if ctx ends first.
 func (c *CatchUp) await(ctx context.Context) bool {
 	for {
-		_, members := c.store.cfg.View.Watch()
+		snap, members := c.store.cfg.View.Watch()
 		results := c.store.handlers.Changed()
 
 		// Ask for readiness first. In the other order, entries that arrive between the two calls
@@ -180,7 +181,7 @@ func (c *CatchUp) await(ctx context.Context) bool {
 
 		switch {
 		case len(open) > 0:
-			c.hold(describeHold(open))
+			c.holdFor(open, snap)
 		case notReadyErr == nil:
 			return true
 		case c.reason != "": // the host is out of traffic, and stays out until the store is ready
@@ -196,7 +197,8 @@ func (c *CatchUp) await(ctx context.Context) bool {
 }
 
 // AwaitCaughtUp waits until the agent has the entries of its cluster, and the handlers of a key have
-// succeeded with it. It reports false if ctx ends before.
+// succeeded with it. A service waits meanwhile, so they ignore their splay. It reports false if ctx ends
+// before.
 func (s *Store) AwaitCaughtUp(ctx context.Context, key string) bool {
 	for {
 		_, members := s.cfg.View.Watch()
@@ -204,6 +206,7 @@ func (s *Store) AwaitCaughtUp(ctx context.Context, key string) bool {
 		if s.Ready() == nil && s.Handled(key) {
 			return true
 		}
+		s.handlers.SkipSplay(key)
 		if !awaitChange(ctx, members, results) {
 			return false
 		}
@@ -276,6 +279,33 @@ func describeHold(open []kvhandler.Open) string {
 		return fmt.Sprintf("%s: that of %q has not finished", HoldReason, phrase.Cut(open[0].Key, maxHandlerCommand))
 	}
 	return HoldReason
+}
+
+// holdFor keeps the host out of traffic for the handlers of some entries. A splay would only prolong
+// the time in which its services are missing, so the handlers ignore it. A host without services loses
+// nothing by the wait, and keeps its splay.
+func (c *CatchUp) holdFor(open []kvhandler.Open, snap *view.Snapshot) {
+	c.hold(describeHold(open))
+
+	var splayed []string
+	for _, o := range open {
+		if o.Splayed {
+			splayed = append(splayed, o.Key)
+		}
+	}
+	if len(splayed) > 0 && hasServices(snap) {
+		c.store.handlers.SkipSplay(splayed...)
+	}
+}
+
+// hasServices reports whether this host has an instance, also by a tag.
+func hasServices(snap *view.Snapshot) bool {
+	self, found := snap.Member(snap.Local)
+	if !found {
+		return false
+	}
+	instances, _ := self.Instances() // an invalid tag is no instance
+	return len(instances) > 0
 }
 
 func (c *CatchUp) hold(reason string) {

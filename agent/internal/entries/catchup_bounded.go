@@ -60,7 +60,7 @@ func (c *CatchUp) awaitAttempts(ctx context.Context) bool {
 			if c.reason == "" {
 				c.save() // a restart must not end the hold
 			}
-			c.hold(describeHold(open))
+			c.holdFor(open, snap)
 		} else if ready {
 			return true
 		}
@@ -73,11 +73,15 @@ func (c *CatchUp) awaitAttempts(ctx context.Context) bool {
 }
 
 // unattemptedEntries returns the entries whose first attempt the host waits for. An entry that the
-// host had before this start never takes its traffic away.
+// host had before this start never takes its traffic away. Neither does a handler that is not due: the
+// running hosts serve during their splay, too.
 func (c *CatchUp) unattemptedEntries() (list []kvhandler.Open) {
 	for _, o := range c.store.handlers.Open() {
 		missed := !c.store.Get(o.Key).Stamp().Matches(c.had[o.Key])
 		if o.Attempted || o.Failed || (!missed && !c.heldAtStart) {
+			continue
+		}
+		if serves := c.reason == ""; serves && o.Splayed {
 			continue
 		}
 

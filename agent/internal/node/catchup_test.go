@@ -471,3 +471,88 @@ func TestReturningHostKeepsTheLastInstance(t *testing.T) {
 		f.expectHold("after the other instance has failed", 0, time.Second)
 	})
 }
+
+// splayed gives host 1 a handler that would hardly ever start within the time of a test.
+func splayed(c *agent.Config) { c.EventHandlers = []string{"entry:release/,splay:1000h=./deploy"} }
+
+// expectRuns checks all runs of handlers that have ended.
+func (f *awaiting) expectRuns(when, want string) {
+	f.T.Helper()
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if got := strings.Join(f.runs, " "); got != want {
+		f.T.Errorf("%s: the handlers have run for %q, want %q", when, got, want)
+	}
+}
+
+func TestHostIgnoresSplayWhileItsServicesWait(t *testing.T) {
+	for name, change := range map[string]func(*agent.Config){
+		"by default":           func(*agent.Config) {},
+		"await_entry_handlers": func(c *agent.Config) { c.AwaitEntryHandlers = true },
+	} {
+		t.Run(name, func(t *testing.T) {
+			withAwaiting(t, func(f *awaiting) {
+				f.bootByDefault(func(c *agent.Config) { splayed(c); change(c) })
+				f.expectHold("after the start", 4*time.Second, 10*time.Second)
+				f.expectRuns("when the service passes", "v1:")
+
+				f.Write(inmemory.Name(0), "release/web", "v2")
+				f.expectTraffic("after a later change")
+				f.expectRuns("after a later change", "v1:")
+			})
+		})
+	}
+}
+
+func TestOnlyServicesEndTheSplayOfANewHost(t *testing.T) {
+	for want, tags := range map[string]map[string]string{"": nil, "v1:": {"role": "web"}} {
+		withAwaiting(t, func(f *awaiting) {
+			f.bootByDefault(func(c *agent.Config) {
+				splayed(c)
+				c.Services = nil
+				c.Tags = tags
+			})
+			time.Sleep(10 * time.Second)
+			f.expectRuns(fmt.Sprint("with the tags ", tags), want)
+		})
+	}
+}
+
+func TestReturningHostDoesNotWaitForSplay(t *testing.T) {
+	withAwaiting(t, func(f *awaiting) {
+		miss := func(key, value string) {
+			time.Sleep(time.Minute)
+			f.Stop(inmemory.Name(1))
+			f.Write(inmemory.Name(0), key, value)
+			time.Sleep(time.Minute)
+			f.bootByDefault(func(c *agent.Config) {
+				splayed(c)
+				c.EventHandlers = append(c.EventHandlers, "entry:other/=./apply")
+			})
+		}
+		f.Must(f.Register(0, `{"name": "web"}`)) // otherwise host 1 has the last instance
+		f.bootByDefault(splayed)
+
+		miss("release/web", "v2")
+		f.expectTraffic("with a handler that is not due")
+		f.expectRuns("with a handler that is not due", "v1:")
+
+		miss("other/motd", "hello")
+		time.Sleep(time.Second)
+		f.expectHold("with a handler that is due", 3*time.Second, 10*time.Second)
+	})
+}
+
+// A deployed service waits for all handlers of its release, and the rest of the host does not.
+func TestServiceThatAwaitsItsReleaseIgnoresSplay(t *testing.T) {
+	withAwaiting(t, func(f *awaiting) {
+		f.Write(inmemory.Name(0), "deploy/web/release", "r1")
+		f.bootByDefault(func(c *agent.Config) {
+			splayed(c)
+			c.EventHandlers = append(c.EventHandlers, "entry:deploy/web/release,splay:1000h=./install")
+			c.AwaitEntryHandlersSet = true // as false
+		})
+		f.expectHold("after the start", 4*time.Second, 10*time.Second)
+		f.expectRuns("when the service passes", "r1:")
+	})
+}

@@ -64,7 +64,7 @@ func (r *Runner) Kill(key string, version kv.Version, cause error) {
 	}
 }
 
-// awake returns a context that ends with the next retry.
+// awake returns a context that ends with the next call of w.wake.
 func (w *worker) awake() context.Context {
 	w.mu.Lock()
 	defer w.mu.Unlock()

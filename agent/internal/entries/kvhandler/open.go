@@ -13,6 +13,8 @@ type Open struct {
 	// Attempted means that a script for the key has ended since the start of the agent, with any
 	// version and result.
 	Attempted bool
+	// Splayed means that the handler has a splay, and its script for this version is not due yet.
+	Splayed bool
 }
 
 // Open returns all such entries, once for each handler. Its cost is that of a listing of their prefixes.
@@ -23,7 +25,12 @@ func (r *Runner) Open() (list []Open) {
 			present := result.Stamp.Matches(r.cfg.Store.Get(key).Stamp())
 			if !present || result.State != Done {
 				scriptFailed := present && (result.State == Failed || result.Again)
-				list = append(list, Open{Key: key, Failed: result.Stuck || scriptFailed, Attempted: result.attempted})
+				list = append(list, Open{
+					Key:       key,
+					Failed:    result.Stuck || scriptFailed,
+					Attempted: result.attempted,
+					Splayed:   w.splayed(key),
+				})
 			}
 		}
 	}

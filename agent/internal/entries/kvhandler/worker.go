@@ -106,7 +106,7 @@ type worker struct {
 	blocked    string                  // see Result
 	stuck      bool                    // see Result
 	starved    bool                    // blocked is a lack of resources
-	idle       context.Context         // ends when Retry has queued a task
+	idle       context.Context         // ends when Retry or SkipSplay has made a task due
 	wake       context.CancelFunc
 	retried    bool // the last run was a retry
 	// begun and ended count scripts. Changes of the store are queued only between scripts, so a
@@ -140,7 +140,7 @@ func (w *worker) loop() {
 			continue
 		}
 
-		// Sleep until an entry changes, a task is due, or Runner.Retry ends awake.
+		// Sleep until an entry changes, a task is due, or the Runner ends awake.
 		ctx, cancel := context.WithTimeout(awake, wait)
 		_ = watcher.Wait(ctx)
 		cancel()
