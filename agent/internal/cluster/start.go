@@ -281,6 +281,7 @@ func (c *Cluster) stateConfig() (state.Config, error) {
 	cfg.Quarantine = quarantine
 	cfg.SkipOldEvents = true
 	cfg.StampEvents = true
+	cfg.WallClock = c.place.Now
 	cfg.HasSeeds = len(c.cfg.StartJoin)+len(c.cfg.RetryJoin) > 0
 	cfg.FormerNames = c.place.FormerNames
 	return cfg, cfg.Validate()

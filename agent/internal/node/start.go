@@ -231,6 +231,7 @@ func (a *Agent) openCluster() error {
 			FormerNames: a.formerNames(),
 			Transport:   a.host.Transport,
 			DNS:         a.host.DNS,
+			Now:         a.host.Now,
 			DialService: a.host.DialService,
 		},
 		cluster.Hooks{

@@ -75,6 +75,9 @@ type Config struct {
 	// FormerNames are earlier names of this agent, under which members may remember it.
 	FormerNames []string
 
+	// WallClock returns the time that other members compare with their own. Nil means the time of the
+	// current Step.
+	WallClock func() time.Time
 	// Rand chooses relays, query ids and members to reconnect to. Nil means a randomly seeded
 	// source.
 	Rand *rand.Rand

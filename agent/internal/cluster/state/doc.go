@@ -6,8 +6,9 @@
 //
 // A State is owned by one goroutine (package core). It calls [State.Step] with one input at a time
 // and carries out the returned effects in order, outside any lock. The package starts no goroutine,
-// does no I/O, reads no clock, takes no lock and draws randomness only from [Config].Rand: the same
-// inputs at the same times give the same effects. Time never runs backwards between calls.
+// does no I/O and takes no lock. It reads no clock but [Config].WallClock, and draws randomness only
+// from [Config].Rand: the same inputs at the same times give the same effects. The time of a Step
+// never runs backwards between calls; the wall clock may.
 //
 // Step returns an error only for a rejected local request ([UserEvent], [Query], [Respond],
 // [Joined], [LeaveBegin], [LocalTags]); then nothing changed. Messages of peers cause no errors:

@@ -2,6 +2,7 @@ package state
 
 import (
 	"slices"
+	"time"
 
 	"github.com/gossip/gossip/agent/internal/view"
 	"github.com/gossip/gossip/agent/internal/wire"
@@ -70,7 +71,7 @@ func (s *State) skipAtFirstExchange(pp *wire.PushPull, requested bool) {
 	// yet, or may have moved here together with this host. Then also skip by wall-clock time.
 	peerHasNoEvents := pp.EventLTime <= 1
 	if peerHasNoEvents || moved {
-		s.skipSentBefore = s.now
+		s.skipSentBefore = time.UnixMilli(int64(s.wallMillis()))
 	}
 }
 

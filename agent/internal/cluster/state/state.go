@@ -289,6 +289,15 @@ func (s *State) Next(now time.Time) time.Time {
 // Phase returns the phase of the local agent.
 func (s *State) Phase() Phase { return s.phase }
 
+// wallMillis returns the wall clock in Unix milliseconds.
+func (s *State) wallMillis() uint64 {
+	now := s.now
+	if s.cfg.WallClock != nil {
+		now = s.cfg.WallClock()
+	}
+	return uint64(max(now.UnixMilli(), 0))
+}
+
 func (s *State) emit(e Effect) { s.out = append(s.out, e) }
 
 func (s *State) emitEvent(e event.Event) { s.emit(Emit{Event: e}) }
