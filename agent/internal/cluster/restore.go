@@ -12,13 +12,14 @@ import (
 	"github.com/gossip/gossip/agent/internal/cluster/snapshot"
 	"github.com/gossip/gossip/agent/internal/cluster/state"
 	"github.com/gossip/gossip/agent/internal/config"
+	"github.com/gossip/gossip/agent/internal/event"
 	"github.com/gossip/gossip/agent/internal/wire/lamport"
 )
 
 // recordSkipped saves that user events up to a time are from before the join.
-func (c *Cluster) recordSkipped(upTo lamport.Time) {
+func (c *Cluster) recordSkipped(upTo lamport.Time, known event.History) {
 	if c.snapshot != nil {
-		c.snapshot.RecordSkipped(upTo)
+		c.snapshot.RecordSkipped(upTo, known)
 	}
 }
 
@@ -107,6 +108,7 @@ func (c *Cluster) openSnapshot(path string) error {
 		Member:           last.Clock,
 		Event:            last.EventClock,
 		Query:            last.QueryClock,
+		History:          last.History,
 		Members:          c.lastRun.addrs(),
 		Joined:           last.Joined,
 		Left:             last.Left || last.IgnoredLeave,

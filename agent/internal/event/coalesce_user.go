@@ -59,7 +59,7 @@ func (h *userHold) add(now time.Time, e *User) bool {
 	if equal == nil {
 		h.held++
 	}
-	if equal == nil || equal.stamp().compare(e.stamp()) < 0 {
+	if equal == nil || equal.rank().compare(e.rank()) < 0 {
 		h.byName[e.Name][key.payload] = e
 	}
 
@@ -94,7 +94,7 @@ func (h *userHold) noteArrival(now time.Time, key content) (repeats bool) {
 func (h *userHold) takeBefore(e *User) []Event {
 	var older []*User
 	for payload, held := range h.byName[e.Name] {
-		if held.stamp().before(e.stamp()) {
+		if held.rank().before(e.rank()) {
 			older = append(older, held)
 			delete(h.byName[e.Name], payload)
 		}
@@ -120,7 +120,7 @@ func (h *userHold) flush(out []Event) []Event {
 
 // appendInOrder sorts events, and appends them to out.
 func appendInOrder(out []Event, events []*User) []Event {
-	slices.SortFunc(events, func(a, b *User) int { return a.stamp().compare(b.stamp()) })
+	slices.SortFunc(events, func(a, b *User) int { return a.rank().compare(b.rank()) })
 	for _, e := range events {
 		out = append(out, e)
 	}

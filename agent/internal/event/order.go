@@ -12,35 +12,60 @@ import (
 // the maximum rate. On a busy host, packets can arrive this late.
 const MaxLateness = 8192
 
-// stamp is the place of a user event in the order of all.
-type stamp struct {
-	ltime   lamport.Time
-	sent    uint64
+// Position is the place of a user event in the order of all.
+type Position struct {
+	LTime lamport.Time
+	Stamp lamport.Stamp
+	Sent  uint64
+}
+
+// Position returns the place of the event.
+func (e *User) Position() Position { return Position{e.LTime, e.Stamp, e.Sent} }
+
+// Compare orders two events. Stamps decide, and then Lamport times. Both only rise from one event to
+// the next that a sender has seen, so no clock can put an event before such a one. Each event has a
+// fixed key, so the order is transitive, and the same on all members.
+//
+// Only Lamport times decide if a stamp is missing, or if the sender may have seen the other event
+// without its stamp. That keeps the first property in a cluster with Serf, but not the second.
+func (p Position) Compare(other Position) int {
+	byLamport := cmp.Or(cmp.Compare(p.LTime, other.LTime), cmp.Compare(p.Sent, other.Sent))
+	stamped := p.Stamp.IsSet() && other.Stamp.IsSet()
+	if !stamped || p.LTime <= other.Stamp.After || other.LTime <= p.Stamp.After {
+		return byLamport
+	}
+	return cmp.Or(cmp.Compare(p.Stamp.Millis, other.Stamp.Millis), byLamport)
+}
+
+// undecided reports whether only a clock could order the events, and the first has none.
+func (p Position) undecided(other Position) bool {
+	return p.LTime == other.LTime && p.Sent == 0 && !p.Stamp.IsSet()
+}
+
+// Before reports whether an event is known to be older than another one.
+func (p Position) Before(other Position) bool { return !p.undecided(other) && p.Compare(other) < 0 }
+
+// rank is a Position with the content of its event, which decides a tie.
+type rank struct {
+	Position
 	name    string
 	payload []byte
 }
 
-func (e *User) stamp() stamp { return stamp{e.LTime, e.Sent, e.Name, e.Payload} }
+func (e *User) rank() rank { return rank{e.Position(), e.Name, e.Payload} }
 
-// compare gives the same order on all members. The two sides of a partition use the same Lamport
-// times, so the clocks of the senders decide a tie, and then the content.
-func (s stamp) compare(other stamp) int {
+func (r rank) compare(other rank) int {
 	return cmp.Or(
-		cmp.Compare(s.ltime, other.ltime),
-		cmp.Compare(s.sent, other.sent),
-		cmp.Compare(s.name, other.name),
-		bytes.Compare(s.payload, other.payload),
+		r.Compare(other.Position),
+		cmp.Compare(r.name, other.name),
+		bytes.Compare(r.payload, other.payload),
 	)
 }
 
-// before reports whether an event is known to be older than another one.
-func (s stamp) before(other stamp) bool {
-	tieWithoutClock := s.ltime == other.ltime && s.sent == 0
-	return !tieWithoutClock && s.compare(other) < 0
-}
+func (r rank) before(other rank) bool { return !r.undecided(other.Position) && r.compare(other) < 0 }
 
 type newestUser struct {
-	stamp
+	rank
 	coalesce bool
 }
 
@@ -50,10 +75,11 @@ type order struct {
 	pruneAt int // size of newest at which old names are removed
 }
 
-// pass returns the event to pass on: e, a copy with the flag Late, or nil if it is superseded.
+// pass returns the event to pass on: e, a copy with the flag Late, or nil if it is superseded. e has
+// that flag already if it is older than an event of the History.
 func (o *order) pass(e *User) *User {
 	newest := o.newest[e.Name]
-	if !e.stamp().before(newest.stamp) {
+	if !e.Late && !e.rank().before(newest.rank) {
 		o.remember(e, newest)
 		return e
 	}
@@ -79,13 +105,13 @@ func (o *order) remember(e *User, old newestUser) {
 	// older are rejected before they arrive here.
 	if len(o.newest) >= o.pruneAt {
 		maps.DeleteFunc(o.newest, func(_ string, n newestUser) bool {
-			return n.ltime < e.LTime && e.LTime-n.ltime > MaxLateness
+			return n.LTime < e.LTime && e.LTime-n.LTime > MaxLateness
 		})
 		o.pruneAt = max(MaxLateness, 2*len(o.newest))
 	}
 
 	// An event without Sent does not replace the record of the same Lamport time.
-	if e.Sent != 0 || e.LTime != old.ltime {
-		o.newest[e.Name] = newestUser{e.stamp(), e.Coalesce}
+	if e.Sent != 0 || e.LTime != old.LTime {
+		o.newest[e.Name] = newestUser{e.rank(), e.Coalesce}
 	}
 }

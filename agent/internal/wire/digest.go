@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"hash/fnv"
+	"slices"
 
 	"github.com/gossip/gossip/agent/internal/wire/lamport"
 )
@@ -33,6 +34,23 @@ type Digest struct {
 	Events     uint32
 	// Left is true if a member in DigestRequest.Failed has left.
 	Left bool
+	// EventMillis is the time of PushPull.Stamp. A digest may end before it; then it is 0.
+	EventMillis uint64
+}
+
+const (
+	// DigestSize is the length of an encoded Digest. A request must be padded to it.
+	DigestSize = 65
+	// shortDigestSize is the length without EventMillis, which fits the room of any request.
+	shortDigestSize = DigestSize - 8
+)
+
+// EncodeWithin returns the body of an answer. EventMillis is left out unless there is room for it.
+func (d Digest) EncodeWithin(room int) []byte {
+	if room < DigestSize {
+		return EncodeDigest(d)[:shortDigestSize]
+	}
+	return EncodeDigest(d)
 }
 
 // EncodeDigest returns the body of a request or an answer.
@@ -43,6 +61,9 @@ func EncodeDigest[T DigestRequest | Digest](d T) []byte {
 
 // DecodeDigest decodes the body of a request or an answer. The error is ErrPeerMessage.
 func DecodeDigest[T DigestRequest | Digest](body []byte) (d T, err error) {
+	if _, isDigest := any(d).(Digest); isDigest && len(body) == shortDigestSize {
+		body = slices.Concat(body, make([]byte, DigestSize-shortDigestSize))
+	}
 	if _, err := binary.Decode(body, binary.BigEndian, &d); err != nil {
 		return d, fmt.Errorf("%w: %d bytes are too few for a digest", ErrPeerMessage, len(body))
 	}

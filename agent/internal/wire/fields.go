@@ -67,6 +67,17 @@ func (m *PushPull) fields(c *msgpack.Codec) {
 	if !c.Writing() || m.Site != "" {
 		msgpack.Field(c, "Site", &m.Site, msgpack.Text)
 	}
+	stampFields(c, &m.Stamp)
+}
+
+// stampFields adds the fields of a stamp to a message. They are encoded only if set.
+func stampFields(c *msgpack.Codec, s *lamport.Stamp) {
+	if !c.Writing() || s.Millis != 0 {
+		msgpack.Field(c, "St", &s.Millis, msgpack.Number)
+	}
+	if !c.Writing() || s.After != 0 {
+		msgpack.Field(c, "Af", &s.After, msgpack.Number)
+	}
 }
 
 func (s *EventSlot) fields(c *msgpack.Codec) {
@@ -85,6 +96,7 @@ func (e *SlotEvent) fields(c *msgpack.Codec) {
 	if !c.Writing() || e.Coalesce {
 		msgpack.Field(c, "CC", &e.Coalesce, msgpack.Flag)
 	}
+	stampFields(c, &e.Stamp)
 }
 
 func (m *UserEvent) fields(c *msgpack.Codec) {
@@ -95,6 +107,7 @@ func (m *UserEvent) fields(c *msgpack.Codec) {
 	if !c.Writing() || m.Sent != 0 {
 		msgpack.Field(c, "At", &m.Sent, msgpack.Number)
 	}
+	stampFields(c, &m.Stamp)
 }
 
 func (m *Query) fields(c *msgpack.Codec) {

@@ -84,12 +84,13 @@ type PushPull struct {
 	QueryLTime   lamport.Time // query clock of the sender
 
 	// Only gossip agents send these, and only if they are set.
-	Absent   []string // members that the sender remembers, but does not list
-	Disowned []string // members of the cluster from which the sender has moved in this run
-	Joining  bool     // the sender has left a cluster, and has not reached its seeds since
-	Stores   []string // IDs of the entries of the sender's cluster
-	Shared   bool     // the sender's store has had a peer
-	Site     string   // the datacenter of the sender, which 'gossip join' gives to a new host
+	Absent   []string      // members that the sender remembers, but does not list
+	Disowned []string      // members of the cluster from which the sender has moved in this run
+	Joining  bool          // the sender has left a cluster, and has not reached its seeds since
+	Stores   []string      // IDs of the entries of the sender's cluster
+	Shared   bool          // the sender's store has had a peer
+	Site     string        // the datacenter of the sender, which 'gossip join' gives to a new host
+	Stamp    lamport.Stamp // it covers all user events that the sender has seen
 }
 
 // EventSlot has all user events with the same LTime.
@@ -105,6 +106,12 @@ type SlotEvent struct {
 	// As in UserEvent. They are not in digests. Only gossip agents send them, if they are set.
 	Coalesce bool
 	Sent     uint64
+	Stamp    lamport.Stamp
+}
+
+// Event returns the event as a message of its own. t is the time of its slot.
+func (e *SlotEvent) Event(t lamport.Time) *UserEvent {
+	return &UserEvent{LTime: t, Name: e.Name, Payload: e.Payload, Coalesce: e.Coalesce, Sent: e.Sent, Stamp: e.Stamp}
 }
 
 // UserEvent is a user event.
@@ -115,6 +122,8 @@ type UserEvent struct {
 	Coalesce bool // "CC" on the wire
 	// Sent is the sender's clock in Unix milliseconds, "At" on the wire. Only gossip agents send it.
 	Sent uint64
+	// Stamp orders the event, "St" and "Af" on the wire. Only gossip agents send it.
+	Stamp lamport.Stamp
 }
 
 // Bits of Query.Flags and QueryResponse.Flags.

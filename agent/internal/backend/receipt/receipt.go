@@ -61,14 +61,15 @@ type Store struct {
 	arrived int       // number of events since the start
 	// Events reach the handlers in order. So a waiting event is lost or superseded once a later one
 	// has reached them.
-	lastHanded int                     // record.number of the last event without coalescing that reached them
-	newest     map[string]lamport.Time // time of the last event with coalescing that did, by name
+	lastHanded int                // record.number of the last event without coalescing that reached them
+	newest     map[string]*record // the newest event with coalescing that did, by name
 }
 
 type record struct {
 	id       ID
 	number   int // in order of arrival
 	name     string
+	position event.Position
 	coalesce bool
 	lost     bool             // it was dropped before it reached the handlers
 	outdated bool             // it arrived after a newer event of its name
@@ -88,7 +89,7 @@ func NewStore(size int) *Store {
 	if size <= 0 {
 		size = DefaultSize
 	}
-	return &Store{size: size, byID: map[ID]*record{}, newest: map[string]lamport.Time{}}
+	return &Store{size: size, byID: map[ID]*record{}, newest: map[string]*record{}}
 }
 
 // Heard records an event that arrived. Events must be reported in the order in which they go to the
@@ -97,11 +98,15 @@ func (t *Store) Heard(e *event.User) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	id := IDOf(e)
-	if _, known := t.byID[id]; known {
+	if known := t.byID[id]; known != nil {
+		if e.Stamp.Repeats(known.position.Stamp) {
+			known.position = e.Position()
+			known.outdated = false
+		}
 		return
 	}
 
-	r := &record{id: id, number: t.arrived, name: e.Name, coalesce: e.Coalesce}
+	r := &record{id: id, number: t.arrived, name: e.Name, position: e.Position(), coalesce: e.Coalesce}
 	if len(t.records) < t.size {
 		t.records = append(t.records, r)
 	} else {
@@ -109,7 +114,7 @@ func (t *Store) Heard(e *event.User) {
 		slot := t.arrived % t.size
 		oldest := t.records[slot]
 		delete(t.byID, oldest.id)
-		if t.newest[oldest.name] == oldest.id.LTime {
+		if t.newest[oldest.name] == oldest {
 			delete(t.newest, oldest.name)
 		}
 		t.records[slot] = r
@@ -159,12 +164,15 @@ func (t *Store) Handed(e event.Event, commands []string) {
 	r.handed = true
 
 	// Find needs this to recognise earlier events that will never reach the handlers.
-	if r.coalesce {
-		t.newest[r.name] = max(t.newest[r.name], r.id.LTime)
-	} else {
+	if !r.coalesce {
 		t.lastHanded = max(t.lastHanded, r.number)
+	} else if !r.before(t.newest[r.name]) {
+		t.newest[r.name] = r
 	}
 }
+
+// before reports whether the event is older than another one, which may be nil.
+func (r *record) before(other *record) bool { return other != nil && r.position.Before(other.position) }
 
 // Started implements handler.Watch.
 func (t *Store) Started(e event.Event, command string) {
@@ -242,7 +250,7 @@ func (t *Store) Find(id ID) api.EventReceipt {
 // holds mu.
 func (t *Store) replaced(rec *record) bool {
 	held := rec.coalesce && !rec.handed && !rec.lost
-	return rec.outdated || (held && rec.id.LTime < t.newest[rec.name])
+	return rec.outdated || (held && rec.before(t.newest[rec.name]))
 }
 
 // ownReceipt returns the receipt of an event that was not replaced. The caller holds mu.
@@ -268,10 +276,10 @@ func (t *Store) receiptOfReplaced(rec *record) api.EventReceipt {
 	var repeat *record
 	status := api.ReceiptSkipped
 	for _, other := range t.records {
-		if other.name != rec.name || other.id.LTime < rec.id.LTime || t.replaced(other) {
+		if other.name != rec.name || other.before(rec) || t.replaced(other) {
 			continue
 		}
-		if other.id.Hash == rec.id.Hash && (repeat == nil || other.id.LTime < repeat.id.LTime) {
+		if other.id.Hash == rec.id.Hash && (repeat == nil || other.before(repeat)) {
 			repeat = other
 		}
 		if other.handed && len(other.runs) == 0 { // handlers select events by name, so none has missed it

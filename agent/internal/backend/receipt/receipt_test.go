@@ -205,3 +205,22 @@ func TestMessages(t *testing.T) {
 		t.Error("encoding changed the receipt")
 	}
 }
+
+// After a partition, the newer event can have the lower Lamport time.
+func TestReceiptsFollowTheOrderOfEvents(t *testing.T) {
+	t.Parallel()
+	older, newer := user(6, "deploy", "v2", true), user(5, "deploy", "v3", true)
+	older.Stamp.Millis = 1000
+	newer.Stamp.Millis = 60000
+
+	for want, events := range map[string][2]*event.User{"waiting": {older, newer}, "skipped": {newer, older}} {
+		queued, held := events[0], events[1]
+		store := receipt.NewStore(0)
+		store.Heard(queued)
+		store.Handed(queued, []string{"a"})
+		store.Heard(held)
+		if got := words(store.Find(receipt.IDOf(held))); got != want {
+			t.Errorf("%s behind %s: got %q, want %q", held.Payload, queued.Payload, got, want)
+		}
+	}
+}

@@ -51,8 +51,9 @@ type Config struct {
 	Intent func(wire.Message)
 	// Exchanged is called after state was exchanged with another member. It may be nil.
 	Exchanged func()
-	// EventsSkipped receives the time up to which user events are ignored. It may be nil.
-	EventsSkipped func(upTo lamport.Time)
+	// EventsSkipped receives the time up to which user events are ignored, and what is known of them.
+	// It may be nil.
+	EventsSkipped func(upTo lamport.Time, history event.History)
 	// Reaped is called when a member is removed.
 	Reaped func(name string)
 	// Departed is called when a member has left that is not in the list. It may be nil.

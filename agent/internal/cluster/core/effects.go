@@ -42,6 +42,7 @@ func (c *Core) queueSlowWork(kind string, f func()) {
 // published are appended to afterPublish, which is returned.
 func (c *Core) step(it item, afterPublish []func()) []func() {
 	if it.call != nil {
+		c.cfg.State.SetTime(time.Now())
 		it.call()
 		it.reply <- reply{}
 		return afterPublish
@@ -113,7 +114,7 @@ func (c *Core) apply(e state.Effect, r *reply, afterPublish []func()) []func() {
 
 	case state.EventsSkipped:
 		if c.cfg.EventsSkipped != nil {
-			c.cfg.EventsSkipped(e.UpTo)
+			c.cfg.EventsSkipped(e.UpTo, e.History)
 		}
 
 	case state.Reaped:

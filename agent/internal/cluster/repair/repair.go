@@ -177,13 +177,7 @@ collect:
 			if offset == 0 && i < q.skip {
 				continue // the previous answer had this event
 			}
-			raw := wire.Encode(&wire.UserEvent{
-				LTime:    slot.LTime,
-				Name:     e.Name,
-				Payload:  e.Payload,
-				Coalesce: e.Coalesce,
-				Sent:     e.Sent,
-			})
+			raw := wire.Encode(e.Event(slot.LTime))
 
 			sizeWithEvent := len(answer) + positionSize + len(events) + binary.MaxVarintLen32 + len(raw)
 			if len(events) > 0 && sizeWithEvent > room {

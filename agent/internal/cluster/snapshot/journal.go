@@ -33,8 +33,9 @@ type journal struct {
 	log     hclog.Logger
 	observe func(operation string, took time.Duration)
 
-	state state
-	left  bool // only user events are recorded after a leave
+	state         state
+	left          bool           // only user events are recorded after a leave
+	savedCoverage event.Coverage // of the history that the file has
 
 	file          File
 	buf           *bufio.Writer
@@ -50,7 +51,7 @@ type journal struct {
 func (j *journal) record(now time.Time, e event.Event, clock lamport.Time) {
 	if j.left {
 		if u, ok := e.(*event.User); ok {
-			j.recordAfterLeave(now, u.LTime)
+			j.recordAfterLeave(now, u)
 		}
 		return
 	}
@@ -62,15 +63,12 @@ func (j *journal) record(now time.Time, e event.Event, clock lamport.Time) {
 		j.state.isolated = e.since
 		j.append(now, isolationLine(e.since))
 	case skipped:
-		j.recordSkipped(now, e.LTime)
+		j.recordSkipped(now, e.LTime, e.history)
 	case *event.Member:
 		j.recordMembers(now, e)
 		j.recordClock(now, clock)
 	case *event.User:
-		if e.LTime > j.state.eventClock {
-			j.state.eventClock = e.LTime
-			j.append(now, clockLine("event-clock", e.LTime))
-		}
+		j.recordEventClock(now, e.LTime, j.addToHistory(e))
 	case *event.Query:
 		if e.LTime > j.state.queryClock {
 			j.state.queryClock = e.LTime
@@ -79,12 +77,20 @@ func (j *journal) record(now time.Time, e event.Event, clock lamport.Time) {
 	}
 }
 
-// recordSkipped records that the agent has joined, and ignores user events up to a time.
-func (j *journal) recordSkipped(now time.Time, upTo lamport.Time) {
-	if upTo > j.state.eventClock {
-		j.state.eventClock = upTo
-		j.append(now, clockLine("event-clock", upTo))
+// recordEventClock appends lines of the history, and then the event clock if t advances it.
+func (j *journal) recordEventClock(now time.Time, t lamport.Time, lines string) {
+	if t > j.state.eventClock {
+		j.state.eventClock = t
+		lines += clockLine("event-clock", t)
 	}
+	if lines != "" {
+		j.append(now, lines)
+	}
+}
+
+// recordSkipped records that the agent has joined, and ignores user events up to a time.
+func (j *journal) recordSkipped(now time.Time, upTo lamport.Time, history event.History) {
+	j.recordEventClock(now, upTo, j.mergeHistory(history))
 	if !j.state.joined {
 		j.state.joined = true
 		j.append(now, joinedLine)
@@ -93,7 +99,7 @@ func (j *journal) recordSkipped(now time.Time, upTo lamport.Time) {
 
 // recordAfterLeave records a user event that arrives during the leave: its handler still runs. It
 // never compacts the file, which would drop the leave.
-func (j *journal) recordAfterLeave(now time.Time, t lamport.Time) {
+func (j *journal) recordAfterLeave(now time.Time, e *event.User) {
 	// The leave has cleared the event clock, unless rejoin is set.
 	key := afterLeaveKey
 	clock := &j.state.eventClockBeforeLeave
@@ -102,11 +108,20 @@ func (j *journal) recordAfterLeave(now time.Time, t lamport.Time) {
 		clock = &j.state.eventClock
 	}
 
-	if t <= *clock || j.broken {
+	var lines string
+	if j.rejoin {
+		lines = j.addToHistory(e)
+	} else if e.Stamp.IsSet() {
+		lines = coverageLine(historyAfterLeave(e.Stamp).Coverage)
+	}
+	if e.LTime > *clock {
+		*clock = e.LTime
+		lines += clockLine(key, e.LTime)
+	}
+	if j.broken {
 		return
 	}
-	*clock = t
-	if err := j.put(clockLine(key, t)); err != nil {
+	if err := j.put(lines); err != nil {
 		j.fail(now, err)
 	}
 }
@@ -364,4 +379,6 @@ func (j *journal) restore(prev Previous) {
 	j.state.clock = prev.Clock
 	j.state.eventClock = prev.EventClock
 	j.state.queryClock = prev.QueryClock
+	j.state.history = prev.History.Clone()
+	j.savedCoverage = prev.History.Coverage
 }

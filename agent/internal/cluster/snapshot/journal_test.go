@@ -27,7 +27,7 @@ func TestCompactionKeepsTheWholeState(t *testing.T) {
 			d := newDisk()
 			d.put(path, "event-clock: 2\nleave\n")
 			b := open(t, d, false)
-			b.RecordSkipped(6)
+			b.RecordSkipped(6, event.History{})
 			b.RecordIsolation(time.Unix(1700000000, 0))
 			b.step(4, tagged(join, "a", map[string]string{"role": "web"}), &event.Query{LTime: 7})
 			b.step(4, members(failed, "b"), members(leave, "reaped"), members(event.TypeMemberReap, "reaped"))
@@ -62,7 +62,7 @@ func TestSavedClocksNeverGoBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := open(t, newDisk(), false)
 		for _, at := range []lamport.Time{7, 7, 5} {
-			b.RecordSkipped(at)
+			b.RecordSkipped(at, event.History{})
 			b.RecordClock(at)
 			b.Record(&event.Query{LTime: at})
 		}

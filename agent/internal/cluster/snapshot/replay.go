@@ -22,6 +22,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/gossip/gossip/agent/internal/event"
 	"github.com/gossip/gossip/agent/internal/wire/lamport"
 )
 
@@ -49,6 +50,8 @@ type Previous struct {
 	// The largest times seen, or 0. Clocks must start above them: events and queries up to
 	// EventClock and QueryClock are old.
 	Clock, EventClock, QueryClock lamport.Time
+	// History describes the user events up to EventClock. It is empty if none had a stamp.
+	History event.History
 	// Joined means that EventClock includes the events from before the join, even if it is 0.
 	Joined bool
 	// EventClockBeforeLeave is the EventClock that the last leave has cleared.
@@ -193,6 +196,7 @@ type state struct {
 	tags                          map[string]string // see Previous.Tags
 	clock, eventClock, queryClock lamport.Time
 	eventClockBeforeLeave         lamport.Time
+	history                       event.History
 	joined, left, ignoredLeave    bool
 	unrecognized                  int
 	isolated                      time.Time
@@ -239,7 +243,7 @@ func (s *state) markAlive(name, addr string) {
 func (s *state) replay(line string, rejoin bool) bool {
 	// Gossip agents save their additions as comments, which Serf ignores. Each of these methods
 	// applies the line only if it is of its kind.
-	if s.replayGone(line) || s.replayTags(line) || s.replayIsolation(line) {
+	if s.replayGone(line) || s.replayTags(line) || s.replayIsolation(line) || s.replayHistory(line) {
 		return true
 	}
 	if line+"\n" == joinedLine {
@@ -346,6 +350,7 @@ func (s *state) forget() {
 	s.clock = 0
 	s.eventClock = 0
 	s.queryClock = 0
+	s.history = historyAfterLeave(s.history.Stamp)
 	s.joined = false
 }
 
@@ -379,6 +384,9 @@ func (s *state) previous() Previous {
 	if len(s.tags) > 0 {
 		p.Tags = maps.Clone(s.tags)
 	}
+	if s.history.Stamp.IsSet() {
+		p.History = s.history.Clone()
+	}
 	return p
 }
 
@@ -395,6 +403,7 @@ func (p Previous) lines() []string {
 		lines = append(lines, tagsLine(name, p.Tags[name]))
 	}
 
+	lines = append(lines, historyLines(p.History)...)
 	lines = append(lines,
 		clockLine("clock", p.Clock),
 		clockLine("event-clock", p.EventClock),

@@ -185,6 +185,7 @@ func FuzzRead(f *testing.F) {
 		"alive: a b [::1]:1\n#\ncoordinate: x\n\nclock: 99999999999999999999\n",
 		"# gossip:seen failed 5 127.0.0.1:1 a\n# gossip:seen left -9 x b c\n# gossip:forget a\n",
 		"alive:  \nalive: \xff \xff\n", "leave",
+		"# gossip:events 3 2 100 1\n# gossip:event 7 4 200 1\n# gossip:event 8 5 0 0\nleave\n# gossip:event 7 1 50 0\n",
 	} {
 		f.Add(s, false)
 		f.Add(s, true)

@@ -49,14 +49,15 @@ type Writer struct {
 	journal journal
 	clock   func() lamport.Time
 
-	events   chan event.Event
-	leaving  chan chan error
-	flushing chan chan struct{}
-	quit     chan struct{}
-	done     chan struct{}
-	dropped  atomic.Uint64
-	once     sync.Once
-	err      error // of the last flush; valid after done is closed
+	events      chan event.Event
+	leaving     chan chan error
+	flushing    chan chan struct{}
+	quit        chan struct{}
+	done        chan struct{}
+	dropped     atomic.Uint64
+	droppedUpTo atomic.Uint64 // the highest Lamport time of a dropped user event
+	once        sync.Once
+	err         error // of the last flush; valid after done is closed
 }
 
 // Open reads the snapshot, starts a Writer for it, and returns what the previous run has saved. Call
@@ -116,20 +117,29 @@ func Open(cfg Config) (*Writer, Previous, error) {
 
 // Record records an event. It never waits. If 2048 events are waiting for a slow disk, the event is
 // dropped and counted. Then the agent may handle an event twice after a restart, or find a member
-// only by gossip.
+// only by gossip. Only one goroutine may record user events.
 func (w *Writer) Record(e event.Event) {
 	select {
 	case w.events <- e:
 	default:
 		w.dropped.Add(1)
+		if u, ok := e.(*event.User); ok {
+			w.droppedUpTo.Store(max(w.droppedUpTo.Load(), uint64(u.LTime)))
+		}
 	}
 }
 
 // skipped is a queue item that marks all user events up to its time as seen.
-type skipped struct{ *event.User }
+type skipped struct {
+	*event.User
+	history event.History
+}
 
 // RecordSkipped records that the agent has joined, and ignores user events up to a time.
-func (w *Writer) RecordSkipped(upTo lamport.Time) { w.Record(skipped{&event.User{LTime: upTo}}) }
+// history describes them.
+func (w *Writer) RecordSkipped(upTo lamport.Time, history event.History) {
+	w.Record(skipped{&event.User{LTime: upTo}, history})
+}
 
 // memberTime is a queue item with the Lamport time of an intent. The embedded pointer is nil, and
 // only makes it an event.Event.
@@ -207,7 +217,7 @@ func (w *Writer) run() {
 				idle = false
 				tick.Reset(tickInterval)
 			}
-			w.journal.record(time.Now(), e, w.clock())
+			w.record(e)
 			if len(w.events) == 0 { // flush now, so that a crash loses no event
 				w.journal.flush(time.Now())
 			}
@@ -244,6 +254,13 @@ func (w *Writer) run() {
 // drain records all waiting events.
 func (w *Writer) drain() {
 	for range len(w.events) {
-		w.journal.record(time.Now(), <-w.events, w.clock())
+		w.record(<-w.events)
 	}
+}
+
+// record passes an event to the journal. The history must not claim to list the events that were
+// dropped, or the next run would take them for missed, and run them again.
+func (w *Writer) record(e event.Event) {
+	w.journal.state.history.AddUnstamped(lamport.Time(w.droppedUpTo.Load()))
+	w.journal.record(time.Now(), e, w.clock())
 }

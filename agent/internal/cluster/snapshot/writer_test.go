@@ -519,7 +519,7 @@ func TestFlushWritesEarlierEvents(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := open(t, newDisk(), false)
 		defer b.closes()
-		b.RecordSkipped(6)
+		b.RecordSkipped(6, event.History{})
 		b.Record(&event.User{LTime: 7})
 		b.Flush(time.Second)
 		b.wantFile("event-clock: 6\n# gossip:joined\nevent-clock: 7\n")

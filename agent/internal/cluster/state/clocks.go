@@ -52,6 +52,10 @@ func (s *State) restore(in Restore) {
 	if in.Query > 0 {
 		s.queries.min = max(s.queries.min, successor(in.Query))
 	}
+
+	s.history = in.History.Clone()
+	s.history.Complete(in.Event)
+	s.stamps.witness(s.now, s.history.Stamp.Within(s.clocks.event.Time()))
 }
 
 // witness advances the clock past t and reports whether t is plausible. If it is not, the clock

@@ -28,7 +28,7 @@ type Config struct {
 	Tags map[string]string
 
 	// EventSizeLimit is the maximum size in bytes of a user event that this agent sends. It applies
-	// to the name and payload, and to the encoded event. It is at most EventSizeMax.
+	// to the name and payload, and to the event as Serf encodes it. It is at most EventSizeMax.
 	EventSizeLimit int
 	// QuerySizeLimit and QueryResponseSizeLimit are the maximum sizes in bytes of encoded queries
 	// and responses that this agent sends.
@@ -68,7 +68,7 @@ type Config struct {
 	// SkipOldEvents makes the first exchange of state decide which user events are old, whichever
 	// side began it. Serf skips old events only in joins of its own.
 	SkipOldEvents bool
-	// StampEvents adds the time to user events of this agent, if the size limit leaves room.
+	// StampEvents adds the time and a lamport.Stamp to user events of this agent.
 	StampEvents bool
 	// HasSeeds means that the settings name the cluster to join.
 	HasSeeds bool

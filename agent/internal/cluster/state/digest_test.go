@@ -97,7 +97,7 @@ func FuzzDigest(f *testing.F) {
 		r := syncedRig(t, "left")
 		r.step(state.UserEvent{Name: "deploy"})
 		if request, err := wire.DecodeDigest[wire.DigestRequest](body); err == nil {
-			if answer := wire.EncodeDigest(r.s.Digest(request)); len(answer) > len(body) {
+			if answer := r.s.Digest(request).EncodeWithin(len(body)); len(answer) > len(body) {
 				t.Errorf("%d bytes answer a request of %d", len(answer), len(body))
 			}
 		}

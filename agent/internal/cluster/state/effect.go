@@ -80,7 +80,10 @@ type (
 	// Exchanged means that a push/pull with another member was merged.
 	Exchanged struct{}
 	// EventsSkipped means that user events up to a time are ignored. Later runs must ignore them too.
-	EventsSkipped struct{ UpTo lamport.Time }
+	EventsSkipped struct {
+		UpTo    lamport.Time
+		History event.History // of these events
+	}
 	// Probe requests a check whether a node with this agent's name answers at an address. The
 	// result is a Probed input.
 	Probe struct{ Addr netip.AddrPort }

@@ -4,8 +4,10 @@ import (
 	"slices"
 	"time"
 
+	"github.com/gossip/gossip/agent/internal/event"
 	"github.com/gossip/gossip/agent/internal/view"
 	"github.com/gossip/gossip/agent/internal/wire"
+	"github.com/gossip/gossip/agent/internal/wire/lamport"
 )
 
 // The first exchange of state in a run decides which user events are old, whichever side began it.
@@ -20,6 +22,13 @@ type firstJoin struct {
 	previousRun Restore   // what the previous run has saved
 	replay      bool      // old events were requested
 	early       []Receive // user events that arrived before the first exchange
+}
+
+// joinTime is the time of the first exchange.
+type joinTime struct {
+	at     time.Time // of its Step
+	wall   uint64    // in Unix milliseconds
+	millis uint64    // on the clock of stamps; 0 until a peer that has had events reports that clock
 }
 
 // holdEarly sets a user event aside if it must wait for the first exchange, and reports whether it
@@ -47,11 +56,27 @@ func (s *State) skipOldEvents(pp *wire.PushPull, requested bool) {
 	case requested:
 		s.skipEventsOfPeer(pp)
 	}
+}
 
-	// Report the decision, so that later runs ignore the same events.
-	if s.cfg.SkipOldEvents && (firstExchange || requested) {
-		s.emit(EventsSkipped{UpTo: max(s.events.min, 1) - 1})
+// skipEventsBefore ignores all user events before a time, also those that the last run has missed.
+func (s *State) skipEventsBefore(t lamport.Time) {
+	s.events.min = max(s.events.min, t)
+	upTo := max(t, 1) - 1
+	s.history.Cover(event.Coverage{UpTo: upTo, Unlisted: upTo})
+}
+
+// noteSkipped records an event that this agent ignores, so that no older one of its name runs.
+func (s *State) noteSkipped(m *wire.UserEvent) {
+	if position := positionOf(m); position.Stamp.IsSet() {
+		s.history.Add(event.HashName(m.Name), position)
 	}
+}
+
+// reportSkippedEvents lets later runs ignore the same events.
+func (s *State) reportSkippedEvents() {
+	history := s.history.Clone()
+	history.Cover(event.Coverage{Stamp: s.sharedStamp()})
+	s.emit(EventsSkipped{UpTo: max(s.events.min, 1) - 1, History: history})
 }
 
 // skipAtFirstExchange skips the events from before this agent joined. An agent that returns to the
@@ -71,7 +96,7 @@ func (s *State) skipAtFirstExchange(pp *wire.PushPull, requested bool) {
 	// yet, or may have moved here together with this host. Then also skip by wall-clock time.
 	peerHasNoEvents := pp.EventLTime <= 1
 	if peerHasNoEvents || moved {
-		s.skipSentBefore = time.UnixMilli(int64(s.wallMillis()))
+		s.joinTime = &joinTime{at: s.now, wall: s.wallMillis()}
 	}
 }
 
@@ -83,7 +108,7 @@ func (s *State) skipHandledBeforeLeave(pp *wire.PushPull) {
 		return
 	}
 	if plausible := s.witness(&s.clocks.event, lastHandled); plausible {
-		s.events.min = max(s.events.min, successor(lastHandled))
+		s.skipEventsBefore(successor(lastHandled))
 	}
 }
 
@@ -91,7 +116,10 @@ func (s *State) skipHandledBeforeLeave(pp *wire.PushPull) {
 // implausible, the local clock is still behind it, and is the limit instead.
 func (s *State) skipEventsOfPeer(pp *wire.PushPull) {
 	firstNew := min(pp.EventLTime, s.clocks.event.Time())
-	s.events.min = max(s.events.min, firstNew)
+	s.skipEventsBefore(max(firstNew, s.events.min))
+	if !pp.Stamp.IsSet() && firstNew > 0 { // the peer has dropped their stamps
+		s.stamps.witness(s.now, lamport.Stamp{After: firstNew - 1})
+	}
 }
 
 // movedToOtherStore reports whether this host has moved to another cluster: it has new seeds, so it
@@ -111,11 +139,7 @@ func (s *State) movedToOtherStore(pp *wire.PushPull) bool {
 // meet each other before their seeds. So the clocks of the hosts decide, but only until this agent
 // has accepted an event, and never about one that arrives in time.
 func (s *State) skipIfSentBeforeJoin(m *wire.UserEvent) bool {
-	if m.Sent == 0 || s.skipSentBefore.IsZero() {
-		return false
-	}
-	cutoff := uint64(max(s.skipSentBefore.UnixMilli(), 0))
-	if m.Sent >= cutoff {
+	if s.joinTime == nil || !s.joinTime.isAfter(m) {
 		return false
 	}
 
@@ -123,10 +147,21 @@ func (s *State) skipIfSentBeforeJoin(m *wire.UserEvent) bool {
 		return true // it is ignored already
 	}
 	if plausible := s.witness(&s.clocks.event, m.LTime); plausible {
-		s.events.min = successor(m.LTime)
-		s.emit(EventsSkipped{UpTo: m.LTime})
+		s.skipEventsBefore(successor(m.LTime))
+		s.stamps.witness(s.now, positionOf(m).Stamp)
+		s.witnessUnstamped(m)
+		s.noteSkipped(m)
+		s.reportSkippedEvents()
 	}
 	return true
+}
+
+// isAfter reports whether an event was sent before the join. The wall clock of either host may be
+// wrong, so the time that has passed on the clock of stamps can contradict them.
+func (j *joinTime) isAfter(m *wire.UserEvent) bool {
+	byWallClocks := m.Sent != 0 && m.Sent < j.wall
+	contradicted := j.millis != 0 && m.Stamp.Millis >= j.millis
+	return byWallClocks && !contradicted
 }
 
 // resumesPreviousRun reports whether this agent returns to the cluster of its previous run, and that run has

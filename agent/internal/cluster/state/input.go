@@ -4,6 +4,7 @@ import (
 	"net/netip"
 	"time"
 
+	"github.com/gossip/gossip/agent/internal/event"
 	"github.com/gossip/gossip/agent/internal/wire"
 	"github.com/gossip/gossip/agent/internal/wire/lamport"
 )
@@ -56,7 +57,10 @@ type (
 		IgnoreOld bool
 	}
 	// RemoteClocks are the clocks in the digest of a peer.
-	RemoteClocks Clocks
+	RemoteClocks struct {
+		Member, Event, Query lamport.Time
+		EventMillis          uint64 // as in a lamport.Stamp
+	}
 )
 
 // From the local agent.
@@ -113,9 +117,10 @@ type (
 	// not publish the tags: memberlist does (see wire.EncodeTags).
 	LocalTags struct{ Tags map[string]string }
 	// Restore advances the clocks past those of the previous run. Events and queries up to these
-	// times are then ignored. It must be the first input.
+	// times are then ignored, except user events that History lacks. It must be the first input.
 	Restore struct {
 		Member, Event, Query lamport.Time
+		History              event.History             // of the user events up to Event
 		Joined               bool                      // Event is valid even if it is 0
 		Left                 bool                      // the previous run ended with a leave
 		Private              bool                      // Serf and version 0.1.0 do not write this snapshot

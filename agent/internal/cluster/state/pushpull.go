@@ -23,6 +23,7 @@ func (s *State) LocalState() *wire.PushPull {
 		Absent:       slices.Sorted(maps.Keys(s.absent)),
 		Disowned:     s.disowned(),
 		Joining:      s.looksForCluster(),
+		Stamp:        s.sharedStamp(),
 	}
 
 	for _, m := range s.members.sorted {
@@ -78,7 +79,11 @@ func (s *State) mergeRemote(pp *wire.PushPull, ignoreOld bool) {
 	s.mergeJoins(pp, left)
 
 	s.skipOldEvents(pp, ignoreOld)
+	s.witnessPeerStamp(pp.Stamp)
 	s.mergeEvents(pp)
+	if s.cfg.SkipOldEvents && (!s.clocks.synced || ignoreOld) {
+		s.reportSkippedEvents()
+	}
 
 	// A push/pull carries only the events of the last sharedTimes Lamport times. So after its first
 	// push/pull, this agent lacks older events even if it ignores none (events.min is 0). Record from
@@ -138,22 +143,23 @@ func (s *State) mergeJoins(pp *wire.PushPull, left map[string]bool) {
 	}
 }
 
-// mergeEvents handles the peer's user events in the order of their Lamport times.
+// mergeEvents handles the peer's user events in their order.
 func (s *State) mergeEvents(pp *wire.PushPull) {
-	slots := slices.Clone(pp.Events)
-	slots = slices.DeleteFunc(slots, func(slot *wire.EventSlot) bool { return slot == nil })
-	slices.SortStableFunc(slots, func(a, b *wire.EventSlot) int { return cmp.Compare(a.LTime, b.LTime) })
-
-	for _, slot := range slots {
-		for _, e := range slot.Events {
-			msg := &wire.UserEvent{
-				LTime:    slot.LTime,
-				Name:     e.Name,
-				Payload:  e.Payload,
-				Coalesce: e.Coalesce,
-				Sent:     e.Sent,
-			}
-			s.userEvent(msg, true /* replayed */)
+	var events []*wire.UserEvent
+	for _, slot := range pp.Events {
+		if slot == nil {
+			continue
 		}
+		for i := range slot.Events {
+			events = append(events, slot.Events[i].Event(slot.LTime))
+		}
+	}
+
+	// Beside Serf, the order is not transitive. Begin with that of Lamport times, so that the result
+	// does not depend on the peer's ring.
+	slices.SortStableFunc(events, func(a, b *wire.UserEvent) int { return cmp.Compare(a.LTime, b.LTime) })
+	slices.SortStableFunc(events, func(a, b *wire.UserEvent) int { return positionOf(a).Compare(positionOf(b)) })
+	for _, m := range events {
+		s.userEvent(m, true /* replayed */)
 	}
 }

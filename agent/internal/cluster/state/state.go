@@ -61,9 +61,12 @@ type State struct {
 	withheld bool                      // absent lacks the members of the last run, as the host may have moved
 
 	firstJoin firstJoin
-	// skipSentBefore is the time of the first exchange, if that could not show which user events are
-	// old. Missed events that were sent before it are skipped. The first accepted event clears it.
-	skipSentBefore time.Time
+	// joinTime is set if the first exchange could not show which user events are old. Missed events
+	// that were sent before it are skipped. The first accepted event clears it.
+	joinTime *joinTime
+
+	stamps  stampClock
+	history event.History // of the user events below events.min
 
 	events    EventRing
 	queries   queryRing
@@ -131,6 +134,9 @@ func (s *State) Step(now time.Time, in Input) ([]Effect, error) {
 	return out, nil
 }
 
+// SetTime lets time pass without an input. Call it before LocalState and Digest, which read a clock.
+func (s *State) SetTime(now time.Time) { s.now = now }
+
 // step passes an input to the rule that handles it. Only local requests can fail.
 func (s *State) step(in Input) error {
 	switch in := in.(type) {
@@ -157,7 +163,8 @@ func (s *State) step(in Input) error {
 		s.mergeRemote(in.State, in.IgnoreOld)
 		s.emit(Exchanged{})
 	case RemoteClocks:
-		s.witnessClocks(Clocks(in))
+		s.witnessClocks(Clocks{Member: in.Member, Event: in.Event, Query: in.Query})
+		s.witnessPeerStamp(lamport.Stamp{Millis: in.EventMillis})
 
 	// Local requests about membership.
 	case Joined:

@@ -204,6 +204,7 @@ func (m *model) started(h *member, wiped, moved bool) {
 	}
 	h.starts++
 	h.runsSerf = false
+	h.eventClock = eventClock{}
 	h.copy = copyModel{flips: map[port]int{}}
 	h.running, h.wasReady, h.changed, h.settled = true, false, time.Now(), after(spreadBound)
 	if wiped || h.left && !m.invited {

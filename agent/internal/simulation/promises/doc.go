@@ -58,6 +58,10 @@
 // derives from that, and from the steps of operators, which releases must fail and which must arrive
 // (rolloutmodel_test.go).
 //
+// eventorder_test.go has seeds of its own for the order of events: both sides of partitions send, hosts
+// restart and join, and clocks are wrong by seconds, hours or years, and are corrected. Only handlers
+// are observed there. -generator events soaks them.
+//
 // baddays_test.go has seeds of its own for the promise that a deploy makes nothing worse. They run
 // client.Deploy on hosts that are sick before, with workers and a load balancer that counts requests.
 // shareddays_test.go adds a database that a release exhausts or that fails by itself, hosts that any

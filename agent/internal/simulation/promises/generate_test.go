@@ -141,7 +141,7 @@ func (g *generator) cutPower(host string) string {
 
 var generators = map[string]func(seed uint64) scenario{
 	"fleet": generateFleet, "services": generateServices, "entries": generateEntries,
-	"rollouts": generateRollouts, "sites": generateSites, "large": generateLarge,
+	"rollouts": generateRollouts, "sites": generateSites, "large": generateLarge, "events": generateEvents,
 }
 
 // shares selects a generator by the last digit of a seed.
@@ -174,6 +174,9 @@ func generate(seed uint64) scenario {
 		if condition {
 			sc[0].words = append(sc[0].words, word)
 		}
+	}
+	if sc[0].has("events") {
+		return sc
 	}
 	add("defaults", hosts == recommended || seed/10%2 == 0)
 	add("invited", hosts != uninvited)

@@ -57,7 +57,7 @@ func (w *world) observeScripts(m *machine, p *process) {
 		w.log(fmt.Sprintf("%s ran %s%s %q", hostName(m.index), s.variable("ENTRY_KEY"), s.variable("USER_EVENT"), s.input))
 		key := s.variable("ENTRY_KEY")
 		if key == "" {
-			v.ran(w.model.events[must(strconv.Atoi(s.input))], must(strconv.ParseUint(s.variable("USER_LTIME"), 10, 64)))
+			v.ran(w.model.events[must(strconv.Atoi(s.input))])
 			continue
 		}
 		m.handled[keyIndex(key)], m.unrecorded[keyIndex(key)] = s.input, false
@@ -74,8 +74,10 @@ type event struct {
 	index, sender, cluster int
 	coalesce               bool
 	at                     time.Time
-	lamport                uint64   // as handlers get it
-	follows                []*event // its sender had sent, handled or skipped them
+	lead                   time.Duration   // how far the clock of its sender was ahead
+	dated                  span[time.Time] // the time by which agents may order it
+	ranAfter               []*event        // some host has run them before it
+	follows                []*event        // its sender had sent, handled or skipped them
 	ran                    [maxHosts]bool
 	past                   [maxHosts]bool // the cluster had it before the first join of the host
 	met                    [maxHosts]bool // the host has since reached a member that had it
@@ -84,18 +86,13 @@ type event struct {
 
 func (e *event) String() string { return fmt.Sprintf("event %d of %s", e.index, hostName(e.sender)) }
 
-// supersedes reports whether e must not run after newer.
-func supersedes(newer, e *event) bool {
-	return newer.coalesce && e.coalesce && newer.cluster == e.cluster &&
-		(slices.Contains(newer.follows, e) || e.lamport < newer.lamport && !e.at.After(newer.at))
-}
-
 // fire sends the event deploy with coalescing, or job without.
 func (w *world) fire(m *machine, s step) {
 	if m.process == nil {
 		return
 	}
 	e := &event{index: len(w.model.events), sender: m.index, cluster: m.cluster, coalesce: s.has("deploy"), at: time.Now()}
+	w.model.date(e, m.clock+w.clockJump(m.index))
 	ready, _ := m.process.readiness()
 	for _, old := range w.model.events {
 		if old.ran[m.index] || ready && old.past[m.index] && w.model.hasMet(m.member, old) || old.sender == m.index && old.at.After(m.changed) {
@@ -161,8 +158,7 @@ func (m *model) excuseEvents(h *member) {
 	}
 }
 
-func (v *verdict) ran(e *event, lamport uint64) {
-	e.lamport = lamport
+func (v *verdict) ran(e *event) {
 	switch h := v.o.index; {
 	case e.cluster != v.o.cluster:
 		v.add("events: from another cluster", "ran %v", e)
@@ -171,11 +167,8 @@ func (v *verdict) ran(e *event, lamport uint64) {
 	case e.past[h]:
 		v.add("events: from before the first join", "ran %v", e)
 	}
-	for _, newer := range v.events {
-		if newer.ran[v.o.index] && supersedes(newer, e) {
-			v.add("events: older after newer", "ran %v after %v", e, newer)
-		}
-	}
+	v.checkEventOrder(e)
+	v.o.eventClock.witness(e)
 	e.ran[v.o.index] = true
 }
 
@@ -189,11 +182,7 @@ func (v *verdict) checkDelivery() {
 		if !e.owed[h] || e.ran[h] || !v.o.links[e.sender].horizon.After(e.at.Add(coalesceDelay+time.Second)) {
 			continue
 		}
-		// All payloads differ, so only a late event is skipped. That of the host itself is never late.
-		instead := func(other *event) bool {
-			return e.coalesce && other.coalesce && other.ran[h] && !slices.Contains(e.follows, other)
-		}
-		if h == e.sender || !slices.ContainsFunc(v.events, instead) {
+		if !v.maySkip(e) {
 			v.add("events: lost", "has not run %v", e)
 		}
 	}

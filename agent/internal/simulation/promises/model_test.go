@@ -180,14 +180,15 @@ type member struct {
 	deployment
 	programs
 	switches
-	catchUp   catchUp
-	copy      copyModel
-	index     int
-	instances [len(slots)]instance
-	diskFull  bool
-	runsSerf  bool
-	open      history // it is neither drained nor in maintenance
-	facts     map[port]*facts
+	catchUp    catchUp
+	eventClock eventClock
+	copy       copyModel
+	index      int
+	instances  [len(slots)]instance
+	diskFull   bool
+	runsSerf   bool
+	open       history // it is neither drained nor in maintenance
+	facts      map[port]*facts
 }
 
 // facts are what answers may say about a port, if its member is alive.

@@ -72,7 +72,7 @@ func (w *world) launch(settings *agent.Config, clock time.Duration, server *site
 	w.startAgent(ctx, p.agent, addr, host.Host{
 		DNS: &w.names, Sockets: &p.sockets, Shell: p.shell, Check: w.checker(index, server),
 		Dial: w.wan.dialer(ctx, index), DialService: w.ports.dialer(index), Boot: w.machines[index].booted.String(),
-		ClockOffset: clock, ClockJump: func() time.Duration { return time.Duration(w.jumped.Load()) },
+		ClockOffset: clock, ClockJump: func() time.Duration { return w.clockJump(index) },
 	})
 
 	rpc := client.Config{Addr: rpcAddr, Dialer: p.sockets.Dial}

@@ -23,7 +23,7 @@ var (
 	onlyKind  = flag.String("kind", "", "Report only violations whose kind contains this text")
 	showLogs  = flag.Bool("logs", false, "Print the steps and the logs of all agents")
 
-	onlyGenerator = flag.String("generator", "", "Use this generator for each seed: fleet, services, entries, rollouts, sites, large, or days (only in a soak)")
+	onlyGenerator = flag.String("generator", "", "Use this generator for each seed: fleet, services, entries, rollouts, sites, large, events, or days (only in a soak)")
 )
 
 func TestMain(m *testing.M) {

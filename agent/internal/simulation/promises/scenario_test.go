@@ -34,7 +34,7 @@ var requests = map[string]func(*member, step) request{
 
 // actions are all other steps. They wait for the requests before them.
 var actions = map[string]func(*world, step){
-	"cluster":   (*world).create, // size=N [defaults] [invited [listed]] [named] [reconnect_timeout=D] [kv_limit=N] [splay] [flaky] [awaits] [unavailable=N] [sites]
+	"cluster":   (*world).create, // size=N [defaults] [invited [listed]] [named] [reconnect_timeout=D] [kv_limit=N] [splay] [flaky] [awaits] [unavailable=N] [sites] [events]
 	"wait":      func(w *world, s step) { w.wait(s.duration("for")) },
 	"start":     eachHost((*world).start),     // HOSTS [wiped] [addr=N] [clock=D] [kv_limit=N] [cluster=1] [spare]
 	"stop":      eachHost((*world).stop),      // HOSTS: SIGTERM
@@ -56,11 +56,12 @@ var actions = map[string]func(*world, step){
 	"found":    eachHost((*world).refound), // HOST: if all invited hosts with the entries may be lost
 	"identify": (*world).identify,          // name|key: of the second cluster
 
-	"put":    eachHost((*world).write),   // HOSTS KEYS [if=seen|other] [http]: several keys are an import
-	"delete": eachHost((*world).write),   // HOSTS KEY|prefix=P [if=seen] [http]
-	"empty":  eachHost((*world).empty),   // HOST: delete the entries of fill
-	"verify": eachHost((*world).compare), // HOST
-	"event":  eachHost((*world).fire),    // HOST deploy|job
+	"put":    eachHost((*world).write),    // HOSTS KEYS [if=seen|other] [http]: several keys are an import
+	"delete": eachHost((*world).write),    // HOSTS KEY|prefix=P [if=seen] [http]
+	"empty":  eachHost((*world).empty),    // HOST: delete the entries of fill
+	"verify": eachHost((*world).compare),  // HOST
+	"event":  eachHost((*world).fire),     // HOST deploy|job
+	"clock":  eachHost((*world).setClock), // HOSTS ahead=D, in a cluster with the word events; also while agents run
 
 	// These need a cluster with unavailable=N. See server for its other options, and effect for RELEASE.
 	"rollout":  (*world).rollOut,                 // HOSTS RELEASE OPTIONS, which rolloutOptions reads

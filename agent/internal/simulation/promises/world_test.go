@@ -46,6 +46,7 @@ type world struct {
 	invitations map[identity]invitation.Invitation // the latest
 	seeds       [2][]netip.AddrPort                // the addresses that are or were in retry_join, by cluster
 	jumped      atomic.Int64                       // nanoseconds by which all wall clocks are ahead
+	misset      [maxHosts]atomic.Int64             // and by which that of a host is, after a step clock
 
 	releases [maxHosts]releaseReading // the latest
 
@@ -110,6 +111,9 @@ func run(t *testing.T, sc scenario) (found []violation) {
 
 func runCluster(w *world, sc scenario) {
 	w.inspect = w.observeCluster
+	if sc[0].has("events") {
+		w.inspect = w.observeEvents
+	}
 	if sc.uses("put", "delete") {
 		w.watched = keyPrefix
 	}
@@ -118,6 +122,10 @@ func runCluster(w *world, sc scenario) {
 	}
 	w.take(step{verb: "heal"})
 	w.wait(max(spreadBound, time.Until(w.model.settled())) + time.Second)
+	if sc[0].has("events") {
+		w.wait(spreadBound)
+		w.report(w.model.checkLastEvents()...)
+	}
 	if w.watched != "" {
 		w.wait(handlerBound)
 		w.checkConvergence()

@@ -21,17 +21,25 @@ const eventAgents = 4
 // eventCluster records the payloads for which each agent has run its handler.
 type eventCluster struct {
 	*clustertest.Cluster
-	mu  sync.Mutex
-	ran map[string][]string // by member
+	mu     sync.Mutex
+	ran    map[string][]string      // by member
+	clocks map[string]time.Duration // by member: how far its wall clock is ahead
 }
 
 func withEventCluster(t *testing.T, test func(*eventCluster)) {
 	clustertest.Simulate(t, func(t *testing.T) {
-		c := &eventCluster{ran: map[string][]string{}}
+		c := &eventCluster{ran: map[string][]string{}, clocks: map[string]time.Duration{}}
+		dir := t.TempDir()
 		network := simnet.New(simnet.Options{Seed: 1, Delay: time.Millisecond, Jitter: time.Millisecond})
 		launch := func(addr netip.AddrPort, cfg agent.Config) *clustertest.Agent {
 			cfg.EventHandlers = []string{"user=record"}
-			return clustertest.StartAgent(t, network, addr, cfg, host.Host{Shell: func(_ string, _ []string, input []byte) error {
+			cfg.DataDir = dir
+			clock := func() time.Duration {
+				c.mu.Lock()
+				defer c.mu.Unlock()
+				return c.clocks[cfg.NodeName]
+			}
+			return clustertest.StartAgent(t, network, addr, cfg, host.Host{ClockJump: clock, Shell: func(_ string, _ []string, input []byte) error {
 				c.mu.Lock()
 				defer c.mu.Unlock()
 				c.ran[cfg.NodeName] = append(c.ran[cfg.NodeName], strings.TrimSpace(string(input)))
@@ -57,12 +65,22 @@ func (c *eventCluster) heal() { c.Net.Partition(func(netip.AddrPort) int { retur
 // want lets virtual time pass, and then compares what each agent has run.
 func (c *eventCluster) want(after time.Duration, payloads string) {
 	c.T.Helper()
+	c.wantExcept(after, payloads, -1, "")
+}
+
+// wantExcept is want with other payloads for one host.
+func (c *eventCluster) wantExcept(after time.Duration, payloads string, exception int, itsPayloads string) {
+	c.T.Helper()
 	time.Sleep(after)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for name := range c.Agents {
-		if got := strings.Join(c.ran[name], " "); got != payloads {
-			c.T.Errorf("%s has run %q, want %q", name, got, payloads)
+		want := payloads
+		if name == inmemory.Name(exception) {
+			want = itsPayloads
+		}
+		if got := strings.Join(c.ran[name], " "); got != want {
+			c.T.Errorf("%s has run %q, want %q", name, got, want)
 		}
 	}
 	clear(c.ran)
