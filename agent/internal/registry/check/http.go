@@ -14,6 +14,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/gossip/gossip/agent/internal/access"
 	"github.com/gossip/gossip/agent/internal/registry/definition"
@@ -59,18 +60,45 @@ func describeHTTP(c definition.Check) string {
 	return what
 }
 
-// requestHTTP runs an HTTP check once. A status of 2xx passes, 429 is a warning, and others are
-// critical. The exception is a redirect to another host that was not followed: it passes, unless
-// the check allows only local redirects. It also returns the answer for a smoke test, without Passes.
+// requestHTTP runs an HTTP check once. It also returns the answer for a smoke test, without Passes.
+//
+// An application that forces HTTPS or its public name redirects before it runs its health page. So the
+// instance is asked again, with the headers that a load balancer would send. Only 2xx and 5xx replace
+// the first outcome: any other result may come from a login or a filter, and says nothing about health.
 func requestHTTP(ctx context.Context, c definition.Check, dial Dial) (outcome, Page) {
+	began := time.Now()
+	hops := &redirects{check: c}
+	first, firstPage := sendHTTP(ctx, hops, dial)
+	if first.status != redirected || !hops.samePath {
+		return first, firstPage
+	}
+
+	// End before the run does, which would otherwise count as timed out.
+	ctx, cancel := context.WithDeadline(ctx, began.Add(cmp.Or(c.RunTimeout, c.Timeout)*9/10))
+	defer cancel()
+	second, page := sendHTTP(ctx, &redirects{check: c, public: hops.away}, dial)
+	if page.Status/100 == 2 || page.Status/100 == 5 || second.status == notStarted {
+		return second, page
+	}
+	return first, firstPage
+}
+
+// sendHTTP sends the request of hops.check. A status of 2xx passes, 429 is a warning, and others are
+// critical. The exception is a redirect to another host that was not followed: it passes, unless
+// the check allows only local redirects.
+func sendHTTP(ctx context.Context, hops *redirects, dial Dial) (outcome, Page) {
+	c := hops.check
 	req, err := newHTTPRequest(ctx, c)
 	if err != nil {
 		return outcome{service.Critical, "the URL or method is not valid"}, Page{}
 	}
+	if hops.public != nil {
+		req.Host = hops.public.Host
+		req.Header.Set("X-Forwarded-Proto", hops.public.Scheme)
+	}
 
 	what := describeHTTP(c)
 	client := newClient(ctx, c, dial, func(p *http.Protocols) { p.SetHTTP1(true) })
-	hops := redirects{check: c}
 	client.CheckRedirect = hops.follow
 	var answered atomic.Bool // the latest request; each redirect is a new one
 	trace := &httptrace.ClientTrace{
@@ -104,6 +132,9 @@ func requestHTTP(ctx context.Context, c definition.Check, dial Dial) (outcome, P
 
 	status := service.Critical
 	answer := resp.Status
+	if hops.public != nil {
+		answer += " for " + redactedURL(hops.public)
+	}
 	switch {
 	case resp.StatusCode/100 == 2:
 		status = service.Passing

@@ -97,6 +97,7 @@ func (r *Runner) probePatiently(ctx context.Context, c *check, b *backlog) outco
 	inTime := make(chan outcome)
 	r.running.Go(func() {
 		patient := c.def
+		patient.RunTimeout = c.def.Timeout
 		patient.Timeout *= lateTimeouts
 		sent := time.Now()
 		out := r.probe(b.life, patient)

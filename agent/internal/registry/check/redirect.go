@@ -1,6 +1,7 @@
 package check
 
 import (
+	"cmp"
 	"errors"
 	"net/http"
 	"net/url"
@@ -20,9 +21,13 @@ const (
 // public name: it would test the load balancer, which has no server until a check passes.
 type redirects struct {
 	check definition.Check
-	seen  bool
-	loop  bool     // there were more than maxRedirects
-	away  *url.URL // the target on another host that was not followed
+	// public is the URL whose host and scheme the request has in its headers, or nil.
+	public *url.URL
+
+	seen     bool
+	loop     bool     // there were more than maxRedirects
+	away     *url.URL // the target on another host that was not followed
+	samePath bool     // away has the path that was requested
 }
 
 // follow is the function for http.Client.CheckRedirect. With http.ErrUseLastResponse, the redirect
@@ -35,6 +40,7 @@ func (r *redirects) follow(next *http.Request, via []*http.Request) error {
 		return http.ErrUseLastResponse
 	case local && !strings.EqualFold(next.URL.Hostname(), via[0].URL.Hostname()):
 		r.away = next.URL
+		r.samePath = cmp.Or(next.URL.Path, "/") == via[len(via)-1].URL.Path
 		return http.ErrUseLastResponse
 	case len(via) >= maxRedirects:
 		r.loop = true

@@ -92,6 +92,8 @@ type Check struct {
 	DisableRedirects bool                `json:"disable_redirects,omitempty"`
 	Redirects        string              `json:"redirects,omitempty"` // "" or RedirectsLocal
 	AtInstance       bool                `json:"-"`                   // At has completed HTTP or TCP
+	// RunTimeout is set for a request that may outlast its run. Timeout is then that of the request.
+	RunTimeout time.Duration `json:"-"`
 
 	TCP          string `json:"tcp,omitempty"` // HOST:PORT, like UDP and H2Ping
 	TCPUseTLS    bool   `json:"tcp_use_tls,omitempty"`
