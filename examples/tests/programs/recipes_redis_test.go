@@ -65,6 +65,7 @@ func (h *redisHosts) lookup(role string) (ports []string) {
 			ports = append(ports, fields[2])
 		}
 	}
+	slices.Sort(ports)
 	return ports
 }
 
@@ -104,6 +105,7 @@ func TestRecipePrimary(t *testing.T) {
 		h.startAgent(port, "uptime_in_seconds:[1-5]?[0-9]", "uptime_in_seconds:[0-2]")
 	}
 	h.replicaIs(a, "passing") // a primary without a replica
+	h.answers("primary", slices.Sorted(slices.Values([]string{a, b}))...)
 	h.reply(b, "replicaof 127.0.0.1 "+a, "^OK")
 	h.answers("replica", b)
 	h.answers("primary", a)
@@ -144,7 +146,8 @@ func TestRecipeSwitchover(t *testing.T) {
 	// Neither time of the recipe ends during the test.
 	changes := []string{"uptime_in_seconds:[1-5]?[0-9]", "uptime_in_seconds:[0-9]+", `"3s"`, `"1h"`}
 	hold, held := h.s.Path("hold"), h.s.Path("held")
-	h.startAgent(a, append(changes, "info=", fmt.Sprintf("while [ -e %s ]; do touch %s; sleep 0.1; done; info=", hold, held))...)
+	wait := fmt.Sprintf("while [ $GOSSIP_SERVICE_ID = redis-replica -a -e %s ]; do touch %s; sleep 0.1; done; ", hold, held)
+	h.startAgent(a, append(changes, "info=", wait+"info=")...)
 	h.startAgent(b, changes...)
 	h.answers("replica", b)
 
