@@ -27,13 +27,13 @@ func (a *Agent) followTakeovers() {
 		}
 
 		next, nextChanges := a.sites.Watch()
-		a.services.NoteTakeovers(last.Local, next.Local, allServices)
+		a.services.NoteTakeovers("", last.Local, next.Local, allServices)
 		for _, site := range next.Sites {
 			old := &view.Snapshot{} // for a new site
 			if was := last.Site(site.Name); was != nil {
 				old = was.Snapshot
 			}
-			a.services.NoteTakeovers(old, site.Snapshot, next.HasRule)
+			a.services.NoteTakeovers(site.Name, old, site.Snapshot, next.HasRule)
 		}
 
 		last = next

@@ -171,7 +171,9 @@ func (r *Registry) noteResults(checks []Check, id string) {
 
 // offerService is offer for the instance of a service, after damping.
 func (r *Registry) offerService(p *publication, s Service) {
-	p.due = earliest(p.due, r.damp(time.Now(), &s))
+	now := time.Now()
+	p.due = earliest(p.due, r.damp(now, &s))
+	r.notePassed(now, s.Instance)
 	r.trackHost(s.ID, r.published[s.ID].Address, s.Address)
 	r.last[s.ID] = r.remembered(s)
 	r.offer(p, s.Instance)
@@ -196,6 +198,7 @@ func (r *Registry) withdraw(p *publication, id string) {
 	delete(r.flaps, id)
 	delete(r.replaced, id)
 	delete(r.standbyWithdrawn, id)
+	delete(r.passed, id)
 }
 
 // withdrawn returns the sorted IDs of the published instances that the settings no longer have. hasNode

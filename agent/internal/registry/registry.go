@@ -102,6 +102,8 @@ type Registry struct {
 
 	replaced         map[string]time.Time // by ID: when another instance may have taken over as the primary
 	standbyWithdrawn map[string]time.Time // by ID: when a standby of its service last went into maintenance
+	passed           map[string]time.Time // by ID; see lastPassed
+	equals           map[instanceKey]bool // instances that have stopped passing, and are no standbys
 
 	lastPause time.Time // when the agent last continued after more than maxAbsence
 
@@ -167,6 +169,8 @@ func New(cfg Config) *Registry {
 		hosts:            map[string]*host{},
 		replaced:         map[string]time.Time{},
 		standbyWithdrawn: map[string]time.Time{},
+		passed:           map[string]time.Time{},
+		equals:           map[instanceKey]bool{},
 		published:        map[string]service.Instance{},
 		reported:         map[string]reported{},
 		newHost:          make(chan struct{}, 1),

@@ -3,17 +3,23 @@ package registry
 import (
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/gossip/gossip/agent/internal/view"
 	"github.com/gossip/gossip/agent/internal/view/trust"
 	"github.com/gossip/gossip/agent/service"
 )
 
-// takeover is an instance that may have become the primary of its service.
+// takeover is a change of an instance that says whether it may have become the primary of its service.
 type takeover struct {
-	id    string
-	local bool // it is on the member of this agent
-	sign  sign
+	member, id string
+	local      bool // it is on the member of this agent
+	available  bool // it can take requests after the change
+	sign       sign
+
+	// For equals.go: how long it has passed, if it has just stopped, and whether its past has ended.
+	passedFor time.Duration
+	renewed   bool
 }
 
 // sign is what a change of an instance says about a new primary.
@@ -36,6 +42,7 @@ func takeovers(old, next *view.Snapshot, services map[string]bool) map[string][]
 	found := map[string][]takeover{}
 	for was, is := range view.Changes(old.Nodes(), next.Nodes()) {
 		lost := was != nil && is != nil && was.Status == view.StatusAlive && is.Status == view.StatusFailed
+		watched := was != nil && is != nil && was.Status == view.StatusAlive && is.Status == view.StatusAlive
 		before := instancesOf(was)
 		for _, i := range instancesOf(is) {
 			name := strings.ToLower(i.Name)
@@ -55,8 +62,19 @@ func takeovers(old, next *view.Snapshot, services map[string]bool) map[string][]
 				before = before[1:]
 			}
 
-			if sign := signOf(earlier, i, lost); sign != noSign {
-				found[name] = append(found[name], takeover{i.ID, is.Name == next.Local, sign})
+			change := takeover{
+				member:    is.Name,
+				id:        i.ID,
+				local:     is.Name == next.Local,
+				available: i.Available(),
+				sign:      signOf(earlier, i, lost),
+				renewed:   renewed(earlier, i),
+			}
+			if watched {
+				change.passedFor = passedFor(earlier, i)
+			}
+			if change.sign != noSign || change.renewed || change.passedFor > 0 {
+				found[name] = append(found[name], change)
 			}
 		}
 	}

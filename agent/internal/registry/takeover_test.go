@@ -1,7 +1,6 @@
 package registry
 
 import (
-	"fmt"
 	"testing"
 	"time"
 
@@ -51,14 +50,22 @@ func TestTakeovers(t *testing.T) {
 		old, next *view.Snapshot
 		want      string
 	}{
-		"removed":         {snapshot(nil, "a", "b", "c"), snapshot(nil, "b"), "map[]"},
-		"added":           {snapshot(nil, "a", "c"), snapshot(nil, "a", "b", "c"), "map[db:[{b false 1}]]"},
-		"added by a tag":  {snapshot(nil, "a", "z"), snapshot(cache, "a", "z"), "map[cache:[{cache false 1}]]"},
-		"beside a tag":    {snapshot(cache, "a", "z"), snapshot(cache, "z"), "map[]"},
-		"a new member":    {&view.Snapshot{}, snapshot(nil, "a"), "map[db:[{a false 1}]]"},
-		"a member leaves": {snapshot(nil, "a"), &view.Snapshot{}, "map[]"},
+		"removed":         {snapshot(nil, "a", "b", "c"), snapshot(nil, "b"), ""},
+		"added":           {snapshot(nil, "a", "c"), snapshot(nil, "a", "b", "c"), "db b"},
+		"added by a tag":  {snapshot(nil, "a", "z"), snapshot(cache, "a", "z"), "cache cache"},
+		"beside a tag":    {snapshot(cache, "a", "z"), snapshot(cache, "z"), ""},
+		"a new member":    {&view.Snapshot{}, snapshot(nil, "a"), "db a"},
+		"a member leaves": {snapshot(nil, "a"), &view.Snapshot{}, ""},
 	} {
-		if got := fmt.Sprint(takeovers(tt.old, tt.next, map[string]bool{"db": true, "cache": true})); got != tt.want {
+		got := ""
+		for name, changes := range takeovers(tt.old, tt.next, map[string]bool{"db": true, "cache": true}) {
+			for _, change := range changes {
+				if change.sign == promoted {
+					got += name + " " + change.id
+				}
+			}
+		}
+		if got != tt.want {
 			t.Errorf("%s: got %s, want %s", name, got, tt.want)
 		}
 	}

@@ -74,7 +74,8 @@ func (s *Service) keptUntil() time.Time {
 // NoteTakeovers stops keeping each instance that another one may have replaced between two views,
 // until it passes again. That includes instances that are not critical yet: a replica can be promoted
 // before the check of its primary times out. applies selects services by their names in lower case.
-func (r *Registry) NoteTakeovers(old, next *view.Snapshot, applies func(service string) bool) {
+// site is "" for the views of this site.
+func (r *Registry) NoteTakeovers(site string, old, next *view.Snapshot, applies func(service string) bool) {
 	services := map[string]bool{}
 	r.mu.Lock()
 	for _, name := range r.keepable {
@@ -90,7 +91,7 @@ func (r *Registry) NoteTakeovers(old, next *view.Snapshot, applies func(service 
 	if len(found) == 0 {
 		return
 	}
-	if affectsKept := r.recordTakeovers(found); affectsKept {
+	if affectsKept := r.recordTakeovers(site, next, found); affectsKept {
 		r.Refresh()
 	}
 }
@@ -111,13 +112,14 @@ func (r *Registry) keepable(yield func(id, name string) bool) {
 // recordTakeovers updates r.replaced for each local instance that another instance may have replaced as
 // the primary. found has the possible new primaries by service name. The result is true if a replaced
 // instance is being kept as a last resort.
-func (r *Registry) recordTakeovers(found map[string][]takeover) (kept bool) {
+func (r *Registry) recordTakeovers(site string, snap *view.Snapshot, found map[string][]takeover) (kept bool) {
 	r.publishing.Lock() // or a refresh in progress could publish an instance that r.last lacks
 	defer r.publishing.Unlock()
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
 	now := time.Now()
+	r.spareEquals(now, site, snap, found)
 	for id, name := range r.keepable {
 		replaced := r.replaced[id]
 		withdrawal := r.standbyWithdrawn[id]

@@ -72,7 +72,7 @@ func TestTimeouts(t *testing.T) {
 				case step == "restart":
 					n.restartAfter(0)
 				case step == "promotion":
-					n.NoteTakeovers(replica(service.Critical), replica(service.Passing), func(string) bool { return true })
+					n.NoteTakeovers("", replica(service.Critical), replica(service.Passing), func(string) bool { return true })
 				default:
 					result.Store(results[step])
 					time.Sleep(3 * time.Second)

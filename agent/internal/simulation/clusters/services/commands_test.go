@@ -49,11 +49,6 @@ func (m mix) hostsWith(conditions ...condition) (hosts []int) {
 	return hosts
 }
 
-// needsOtherSlowHosts reports whether hosts other than the named one serve although they time out.
-func (m mix) needsOtherSlowHosts() bool {
-	return !m.backup && len(m.hostsWith(healthy)) == 0 && slices.Contains(m.hosts[1:], slow)
-}
-
 // mayLose reports whether a command may take the traffic from a host, if the hosts in serving get it.
 func (m mix) mayLose(host int, serving []int) bool {
 	healthyServes := slices.ContainsFunc(m.hostsWith(healthy), func(n int) bool { return slices.Contains(serving, n) })
@@ -214,23 +209,17 @@ func testCommands(t *testing.T, m mix) {
 	for name, commands := range procedures {
 		t.Run(fmt.Sprint(name, " ", m), func(t *testing.T) {
 			t.Parallel()
-			var knownFault bool
 			simulateDatabases(t, configure, []service.Status{healthyDB, healthyDB, healthyDB}, func(d *databases) {
-				knownFault = d.tryCommands(m, commands)
+				d.tryCommands(m, commands)
 			})
-			if knownFault {
-				t.Attr("skip", "expected")
-				t.Skip("known fault: a critical instance whose host goes down may be a promoted standby")
-			}
 		})
 	}
 }
 
-// tryCommands fails the test if a command takes the traffic from a host that must keep it. It only
-// reports the known fault: while the named host has no power, the slow hosts lose their traffic.
-func (d *databases) tryCommands(m mix, commands []func(*databases)) (knownFault bool) {
+// tryCommands fails the test if a command takes the traffic from a host that must keep it.
+func (d *databases) tryCommands(m mix, commands []func(*databases)) {
 	register(d)
-	time.Sleep(2 * checkBound)
+	time.Sleep(time.Minute + 2*checkBound) // the instances have then passed together, so none is a standby
 	d.set(hangingDB, m.hostsWith(slow)...)
 	d.set(service.Critical, m.hostsWith(crashed)...)
 	before := d.serving()
@@ -243,17 +232,12 @@ func (d *databases) tryCommands(m mix, commands []func(*databases)) (knownFault 
 		time.Sleep(2 * checkBound)
 		after := d.serving()
 		for _, host := range before {
-			switch {
-			case slices.Contains(after, host), m.mayLose(host, after):
-			case d.off.Load() && m.needsOtherSlowHosts():
-				knownFault = true
-			default:
+			if !slices.Contains(after, host) && !m.mayLose(host, after) {
 				d.T.Fatalf("command %d moves the traffic from the hosts %v to %v", n+1, before, after)
 			}
 		}
 		before = after
 	}
-	return knownFault
 }
 
 // In these mixes, the service depends on instances that time out. TestCommandsInAllMixes has the others.
@@ -296,4 +280,53 @@ func TestPromotionDuringCommands(t *testing.T) {
 		d.set(healthyDB, namedHost)
 		d.serves("2", 10*time.Second)
 	})
+}
+
+// Host 2 times out, and host 1 dies with a critical check. The slow host keeps its traffic only if host 1
+// is known to be no standby.
+func TestLossOfACriticalInstance(t *testing.T) {
+	t.Parallel()
+	together := func(d *databases, duration time.Duration) {
+		d.set(healthyDB, 1, 2)
+		time.Sleep(duration)
+	}
+	for name, tt := range map[string]struct {
+		before func(*databases)
+		serves string
+	}{
+		"an equal": {func(d *databases) { together(d, time.Minute) }, "2"},
+		"an equal that was slow first": {func(d *databases) {
+			together(d, time.Minute)
+			d.set(hangingDB, 1, 2)
+			time.Sleep(time.Minute)
+		}, "2"},
+		"a standby":          {func(*databases) { time.Sleep(time.Minute) }, ""},
+		"a short switchover": {func(d *databases) { together(d, 30*time.Second) }, ""},
+		"a former primary": {func(d *databases) {
+			d.set(standbyDB, 2)
+			d.set(healthyDB, 1)
+			time.Sleep(2 * time.Minute)
+			together(d, 0)
+		}, ""},
+		"a former equal": {func(d *databases) {
+			together(d, time.Minute)
+			d.set(standbyDB, 1)
+			together(d, 0)
+		}, ""},
+		"an equal that the agent has forgotten": {func(d *databases) {
+			together(d, time.Minute)
+			d.set(standbyDB, 1)
+			d.restart(2)
+			time.Sleep(10 * time.Second)
+		}, ""},
+	} {
+		withDatabases(t, name, nil, []service.Status{standbyDB, healthyDB}, func(d *databases) {
+			tt.before(d)
+			d.set(hangingDB, 2)
+			d.set(service.Critical, 1)
+			d.serves("2", time.Second)
+			powerOff(d)
+			d.serves(tt.serves, 10*time.Second)
+		})
+	}
 }
