@@ -26,6 +26,27 @@ func (c *Catalog) Own() []service.Instance {
 	return slices.Clone(c.members[c.cfg.Self].All())
 }
 
+// FixedPorts returns the sorted fixed ports of a service on the members that count. Unlike the view, it
+// has the entries of the last run before the agent has found their members again.
+func (c *Catalog) FixedPorts(name string, counts func(member string) bool) (ports []uint16) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	wanted := service.Query{Name: name}
+	for member, list := range c.members {
+		if !counts(member) {
+			continue
+		}
+		instances := list.All()
+		for n := range instances {
+			if i := &instances[n]; wanted.Selects(i.Name) && i.HasFixedPort() {
+				ports = append(ports, i.Port)
+			}
+		}
+	}
+	slices.Sort(ports)
+	return slices.Compact(ports)
+}
+
 // Admit returns an error unless all members have space for a change of this agent's instances, which has
 // the arguments of Publish. It checks the limits for one entry, for one agent, and for the cluster.
 func (c *Catalog) Admit(changed []service.Instance, removed []string) error {

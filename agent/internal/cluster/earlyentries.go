@@ -2,11 +2,15 @@ package cluster
 
 import (
 	"context"
+	"net/netip"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/gossip/gossip/agent/internal/cluster/contact"
+	"github.com/gossip/gossip/agent/internal/cluster/state"
 	"github.com/gossip/gossip/agent/internal/system/life"
+	"github.com/gossip/gossip/agent/internal/view"
 )
 
 const (
@@ -23,13 +27,14 @@ const (
 //
 // withheld means that the saved members may belong to another cluster. The seeds then get the
 // entries. The agent joins the seeds next, so they need no verification.
-func (c *Cluster) sendEarlyEntries(msgs [][]byte, withheld bool) {
+func (c *Cluster) sendEarlyEntries(saved SavedStore, withheld bool) {
+	msgs := saved.EarlyEntries
 	if len(msgs) == 0 {
 		return
 	}
 	ctx, cancel := context.WithTimeout(c.life, earlyEntriesWait)
 	defer cancel()
-	receivers := c.earlyReceivers(ctx, withheld)
+	receivers := c.earlyReceivers(ctx, withheld || saved.EarlyToSeeds)
 	if len(receivers) == 0 {
 		return
 	}
@@ -40,6 +45,12 @@ func (c *Cluster) sendEarlyEntries(msgs [][]byte, withheld bool) {
 	done := sync.OnceFunc(func() { close(sent) })
 	for _, m := range receivers {
 		c.life.Go(func() {
+			if saved.EarlyToSeeds {
+				if c.sendAsNewHost(m.addr, msgs) {
+					done()
+				}
+				return
+			}
 			if !withheld && c.gossip.Verify(m.name, m.addr) != nil {
 				return
 			}
@@ -59,10 +70,24 @@ func (c *Cluster) sendEarlyEntries(msgs [][]byte, withheld bool) {
 	}
 }
 
-// earlyReceivers returns a few saved members or, if these are withheld, a few addresses of each
-// seed.
-func (c *Cluster) earlyReceivers(ctx context.Context, withheld bool) (list savedMembers) {
-	if !withheld {
+// sendAsNewHost sends the early entries of a new host to a seed, and reports whether it has. It skips a seed
+// that runs Serf, or knows another agent with this agent's name. It uses TCP: without a cluster name or key,
+// the seed would take the packet of an unknown address for that of another cluster.
+func (c *Cluster) sendAsNewHost(seed netip.AddrPort, msgs [][]byte) bool {
+	peer, err := c.gossip.ReadState(seed, earlyEntriesWait)
+	if err != nil {
+		return false
+	}
+	owner, _ := c.splitOwner(peer)
+	runsGossip := slices.ContainsFunc(peer.Nodes, func(n state.Node) bool {
+		return netip.AddrPortFrom(n.Addr.Unmap(), n.Port) == seed && n.DelegateMax >= view.GossipVersion
+	})
+	return runsGossip && !owner.IsValid() && c.gossip.SendEntriesReliably(seed, msgs) == nil
+}
+
+// earlyReceivers returns a few saved members or, with toSeeds, a few addresses of each seed.
+func (c *Cluster) earlyReceivers(ctx context.Context, toSeeds bool) (list savedMembers) {
+	if !toSeeds {
 		list = c.saved().contacts()
 		return list[:min(len(list), contact.Batch)]
 	}

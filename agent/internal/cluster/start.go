@@ -215,7 +215,7 @@ func (c *Cluster) Listen(saved SavedStore, storeState func() StoreState) error {
 	c.life.Go(c.watchTrust)
 	c.life.Go(c.pollMembers)
 	c.life.Go(c.decideHolds)
-	c.sendEarlyEntries(saved.EarlyEntries, withheld) // before find lets the members know of this agent
+	c.sendEarlyEntries(saved, withheld) // before find lets the members know of this agent
 	c.life.Go(c.eventRepair.repairEvents)
 	c.life.Go(func() { c.find(withheld) })
 

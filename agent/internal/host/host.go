@@ -52,6 +52,8 @@ type Host struct {
 	Boot string
 	// Check runs the health check with a name.
 	Check func(name string) service.Status
+	// PortClosed tests a port of this host for the tag role. With a Transport, nil means that all are open.
+	PortClosed func(port uint16) bool
 	// Shell runs the scripts of handlers.
 	Shell func(command string, env []string, input []byte) error
 }

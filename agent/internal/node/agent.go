@@ -29,6 +29,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/logs/syslog"
 	"github.com/gossip/gossip/agent/internal/nodedir"
 	"github.com/gossip/gossip/agent/internal/registry"
+	"github.com/gossip/gossip/agent/internal/registry/role"
 	"github.com/gossip/gossip/agent/internal/sites"
 	"github.com/gossip/gossip/agent/internal/sites/gateway"
 	"github.com/gossip/gossip/agent/internal/storesync"
@@ -79,6 +80,7 @@ type Agent struct {
 	sites          *sites.Directory
 	gateway        *gateway.Gateway
 	services       *registry.Registry // of this agent
+	roleGuard      *role.Guard
 	updates        *update.Updater
 	balancers      *balancer.Balancers
 	deploys        deploys

@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"path/filepath"
+	"slices"
 
 	"github.com/hashicorp/go-metrics"
 
@@ -29,11 +30,12 @@ func (a *Agent) servicesFile() string {
 
 // startServices starts the checks of this agent's services and publishes them.
 func (a *Agent) startServices() {
+	a.roleGuard = a.newRoleGuard()
 	registryCfg := registry.Config{
 		Path:            a.servicesFile(),
 		Admit:           a.catalog.Admit,
-		Publish:         a.publisher(),
-		Before:          a.catalog.Own(),
+		Publish:         a.roleGuard.Publish,
+		Before:          slices.DeleteFunc(a.catalog.Own(), service.Instance.StandsForRole),
 		Log:             a.logs.Logger("services"),
 		FlapHalfLife:    a.cfg.FlapHalfLife,
 		ForbidScripts:   !a.cfg.EnableScriptChecks,
@@ -82,6 +84,7 @@ func (a *Agent) startServices() {
 		return nil
 	})
 	a.life.Go(func() { a.services.Run(a.life) })
+	a.life.Go(func() { a.roleGuard.Run(a.life) })
 	a.startUpdates()
 }
 
@@ -137,9 +140,10 @@ func (a *Agent) publisher() func([]service.Instance, []string) {
 
 // earlyEntries returns messages with the newest entries of this agent's instances, which members should
 // get before they learn of this start. Without them, the old instances would get traffic. It returns
-// nil unless the old results of checks are outdated, or the agent has started with a hold.
+// nil unless the old results of checks are outdated, the agent has started with a hold, or its role is
+// critical.
 func (a *Agent) earlyEntries() [][]byte {
-	needed := a.services.Outdated() || (a.catchUp != nil && a.catchUp.HeldAtStart())
+	needed := a.services.Outdated() || a.roleGuard.Critical() || (a.catchUp != nil && a.catchUp.HeldAtStart())
 	if !needed {
 		return nil
 	}

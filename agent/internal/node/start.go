@@ -321,6 +321,7 @@ func (a *Agent) listen() error {
 	// this agent's instances that other members should receive before they learn of this start.
 	saved := a.identity.Saved()
 	saved.EarlyEntries = a.earlyEntries()
+	saved.EarlyToSeeds = a.isNewHost() && a.roleGuard.Critical()
 	if err := a.cluster.Listen(saved, a.identity.State); err != nil {
 		return err
 	}

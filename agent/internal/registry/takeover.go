@@ -117,7 +117,7 @@ func mayBePromoted(was, is service.Instance, lost bool) bool {
 
 	// A standby may have served without this agent seeing it. One that an update has drained has not, and
 	// the other instances are most likely to be overloaded then.
-	standby := was.Status == service.Critical && !was.TimedOut && !was.Drain
+	standby := was.Status == service.Critical && !was.TimedOut && !was.Drain && !was.StandsForRole()
 	return standby && (lost || is.Status != was.Status || !is.Since.Equal(was.Since))
 }
 

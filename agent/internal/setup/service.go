@@ -173,8 +173,12 @@ func (s *ServiceRun) prepare(ctx context.Context, opts Options) (err error) {
 		return err
 	}
 
-	// The remaining checks need the agent. A removal needs only the connection.
-	if s.NoStart || s.Remove {
+	if s.Remove {
+		return s.checkTagsAfterRemoval()
+	}
+
+	// The remaining checks need the agent.
+	if s.NoStart {
 		return nil
 	}
 	return s.checkWithAgent(ctx)

@@ -19,6 +19,7 @@ type LocalAgent struct {
 	*client.Client
 	Name      string
 	Address   string
+	Tags      map[string]string
 	Instances []api.LocalService // of the service, before the command
 	All       []svc.Candidate    // its instances in the cluster
 }
@@ -67,6 +68,7 @@ func (a *LocalAgent) read(ctx context.Context, name string) error {
 		if m.Name == status.Name {
 			a.Name = m.Name
 			a.Address = m.Addr.String()
+			a.Tags = m.Tags
 		}
 	}
 	a.All = api.Candidates(members, svc.Selector{Name: name})

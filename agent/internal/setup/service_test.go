@@ -145,3 +145,32 @@ func TestRefusedTagsAndMeta(t *testing.T) {
 		}
 	}
 }
+
+func TestRemovalIsRefusedWhileATagWouldPublishTheService(t *testing.T) {
+	t.Parallel()
+	const second = "service {\nid = \"web-2\"\nname = \"web\"\nport = 81\n}\n"
+	for settings, refused := range map[string]bool{
+		`tags { role = "web" }`:       true,
+		`role = "WEB"`:                true,
+		`tags = { "svc:web" = "80" }`: true,
+		`tags { role = "db" }`:        false,
+		"role = \"web\"\n" + second:   false,
+	} {
+		dir := t.TempDir()
+		_, err := defineIn(t, dir, ServiceOptions{Name: "web", Port: 80})
+		check(t, err)
+		check(t, os.WriteFile(filepath.Join(dir, "agent.hcl"), []byte(settings), 0o600))
+
+		_, err = defineIn(t, dir, ServiceOptions{Name: "web", Remove: true})
+		_, missing := os.Stat(filepath.Join(dir, "service-web.hcl"))
+		if (err != nil) != refused || (missing == nil) != refused {
+			t.Errorf("%s: got %v; the file: %v", settings, err, missing)
+		}
+	}
+
+	// The command has defined nothing, so it changes nothing.
+	dir := t.TempDir()
+	check(t, os.WriteFile(filepath.Join(dir, "agent.hcl"), []byte(`role = "web"`), 0o600))
+	_, err := defineIn(t, dir, ServiceOptions{Name: "web", Remove: true})
+	check(t, err)
+}

@@ -8,23 +8,29 @@ import (
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/system/codes"
 	"github.com/gossip/gossip/agent/internal/system/phrase"
+	"github.com/gossip/gossip/agent/internal/view"
 	"github.com/gossip/gossip/agent/service"
 )
 
-// addUnchecked warns if a tag adds an instance to a service that other hosts define. A tag such as
-// role=web may be meant only as a description, but it attracts traffic even without a server.
+// addUnchecked warns if a tag adds an instance to a service that other hosts define. Such an instance gets
+// traffic even without a server. That is not so for a role whose agent tests the ports of the other hosts.
 func (l *List) addUnchecked(members []api.Member, instances map[string][]service.Decision) {
 	// Find what each member has registered, and the services that any member defines.
 	registered := make(map[string][]service.Instance, len(members))
-	defined := map[string]bool{} // in lower case, as in DNS
+	defined := map[string]bool{}    // in lower case, as in DNS
+	fixedPort := map[string]bool{}  // the same, if a member has one
+	runsGossip := map[string]bool{} // by member
 	for _, m := range members {
 		if m.Status == api.StatusLeft {
 			continue
 		}
 		registered[m.Name] = append(registered[m.Name], m.Registered...)
+		runsGossip[m.Name] = m.DelegateMax >= view.GossipVersion
 		for _, i := range m.Registered {
 			if !isStoppedTag(i, m.Tags) {
-				defined[strings.ToLower(i.Name)] = true
+				lower := strings.ToLower(i.Name)
+				defined[lower] = true
+				fixedPort[lower] = fixedPort[lower] || (i.HasFixedPort() && !m.External)
 			}
 		}
 	}
@@ -34,7 +40,8 @@ func (l *List) addUnchecked(members []api.Member, instances map[string][]service
 		var hosts []string
 		for _, d := range instances[name] {
 			hasName := func(i service.Instance) bool { return i.Name == d.Instance.Name }
-			if d.Traffic != service.TrafficNone && !slices.ContainsFunc(registered[d.Node.Name], hasName) {
+			tested := d.Instance.Port == 0 && runsGossip[d.Node.Name] && fixedPort[strings.ToLower(name)]
+			if d.Traffic != service.TrafficNone && !tested && !slices.ContainsFunc(registered[d.Node.Name], hasName) {
 				hosts = append(hosts, d.Node.Name)
 			}
 		}

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/view"
 	"github.com/gossip/gossip/agent/service"
 )
 
@@ -19,13 +20,20 @@ func TestUncheckedInstances(t *testing.T) {
 	}
 	role, svc := tagged("role", "web"), tagged("svc:web", "80")
 	defined := with(tagged("dc", "eu"), service.Passing)
+	tested, taggedPort, dynamic := role, tagged("role", "web"), with(tagged("dc", "eu"), service.Passing)
+	tested.DelegateMax, taggedPort.DelegateMax = view.GossipVersion, view.GossipVersion
+	taggedPort.Tags["port"] = "80"
+	dynamic.Registered[0].Meta = map[string]string{service.MetaDynamicPort: "true"}
 	left := defined
 	left.Status = api.StatusLeft
 	for name, tt := range map[string]struct {
 		a, b api.Member
 		want bool
 	}{
-		"role":                   {defined, role, true},
+		"the role of Serf":       {defined, role, true},
+		"its port is tested":     {defined, tested, false},
+		"a role with a port":     {defined, taggedPort, true},
+		"no port to test":        {dynamic, tested, true},
 		"svc":                    {defined, svc, true},
 		"upper case":             {defined, tagged("role", "Web"), true},
 		"both have the tag":      {with(svc, service.Passing), svc, true},

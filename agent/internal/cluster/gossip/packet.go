@@ -75,6 +75,16 @@ func (g *Gossip) SendEntries(to netip.AddrPort, node string, msgs [][]byte) {
 	}
 }
 
+// SendEntriesReliably is SendEntries by TCP.
+func (g *Gossip) SendEntriesReliably(to netip.AddrPort, msgs [][]byte) error {
+	for _, msg := range msgs {
+		if err := g.SendReliable(to, "", entryMessage(msg)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // SendReliable sends one message to a member by TCP. It returns when the message is written, or with
 // an error. Stop ends it.
 func (g *Gossip) SendReliable(to netip.AddrPort, node string, msg []byte) error {

@@ -27,32 +27,32 @@ const PortClosedReason = "the script warns, and the port of the service is close
 // portTimeout limits one test of a port.
 const portTimeout = 2*time.Second + errno.RefusalWait
 
-// portTest tests the port of a service while its script warns.
-type portTest struct {
-	// accepted means that the port has accepted a connection during the present warning. It gets no
+// PortTest tests the port of a service while its script warns, or while only the tag role publishes it.
+type PortTest struct {
+	// accepted means that the port has accepted a connection during the present warning or role. It gets no
 	// further one, because MySQL blocks a host after 100 connections without a login.
 	accepted bool
 }
 
 // status returns the status of a run of c: PortClosed, or else the given one.
-func (p *portTest) status(ctx context.Context, c definition.Check, run service.Status) service.Status {
+func (p *PortTest) status(ctx context.Context, c definition.Check, run service.Status) service.Status {
 	if run != service.Warning || c.ServicePort == 0 {
 		p.accepted = false
 		return run
 	}
-	if p.closed(ctx, c.ServiceHost, c.ServicePort) {
+	if p.Closed(ctx, c.ServiceHost, c.ServicePort) {
 		return PortClosed
 	}
 	return run
 }
 
-// closed reports whether a port has no socket on this host, and refuses a connection. The tables of
+// Closed reports whether each port has no socket on this host, and refuses a connection. The tables of
 // this host are not enough: the address may be that of another host, or be forwarded to a container.
-func (p *portTest) closed(ctx context.Context, host string, port uint16) bool {
+func (p *PortTest) Closed(ctx context.Context, host string, ports ...uint16) bool {
 	ctx, cancel := context.WithTimeout(ctx, portTimeout)
 	defer cancel()
 
-	bound, err := sockets.Bound(ctx, host, port)
+	bound, err := sockets.Bound(ctx, host, ports...)
 	if err != nil {
 		return false // a refusal alone would also hit each UDP service
 	}
@@ -60,13 +60,17 @@ func (p *portTest) closed(ctx context.Context, host string, port uint16) bool {
 		return false
 	}
 
-	conn, err := dial(ctx, "tcp", net.JoinHostPort(host, strconv.Itoa(int(port))), 0, nil)
-	if err != nil {
-		return errors.Is(err, errno.ConnRefused)
+	for _, port := range ports {
+		conn, err := dial(ctx, "tcp", net.JoinHostPort(host, strconv.Itoa(int(port))), 0, nil)
+		if err == nil {
+			_ = conn.Close()
+			p.accepted = true
+		}
+		if !errors.Is(err, errno.ConnRefused) {
+			return false
+		}
 	}
-	_ = conn.Close()
-	p.accepted = true
-	return false
+	return true
 }
 
 // notePortClosed updates Result.PortClosed after a run, whose status the tracker already has.

@@ -97,7 +97,7 @@ func TestUnlistedPortGetsOneConnection(t *testing.T) {
 
 	// A connection to 0.0.0.0 reaches the listener, but no table has a socket at that address.
 	c := definition.Check{ServiceHost: "0.0.0.0", ServicePort: l.Addr().(*net.TCPAddr).AddrPort().Port()}
-	var p portTest
+	var p PortTest
 	for _, status := range []service.Status{service.Warning, service.Warning, service.Passing, service.Warning} {
 		if got := p.status(t.Context(), c, status); got != status {
 			t.Errorf("got %s, want %s", got, status)

@@ -126,7 +126,7 @@ type check struct {
 	slowPass, growing bool
 	tracker           tracker
 	result            Result
-	port              portTest // only the present run uses it, without the lock
+	port              PortTest // only the present run uses it, without the lock
 
 	backlog *backlog // nil unless a run of an HTTP check is under way, or the last one has timed out
 

@@ -9,9 +9,9 @@ import (
 	"slices"
 )
 
-// Bound reports whether this host has a TCP listener or a UDP socket on a port, at the address host
-// or at all addresses. If host is a name, each address counts.
-func Bound(ctx context.Context, host string, port uint16) (bool, error) {
+// Bound reports whether this host has a TCP listener or a UDP socket on one of the ports, at the
+// address host or at all addresses. If host is a name, each address counts.
+func Bound(ctx context.Context, host string, ports ...uint16) (bool, error) {
 	all, err := list(ctx)
 	if err != nil {
 		return false, err
@@ -22,6 +22,6 @@ func Bound(ctx context.Context, host string, port uint16) (bool, error) {
 	wanted = wanted.Unmap().WithZone("")
 	return slices.ContainsFunc(all, func(socket netip.AddrPort) bool {
 		addr := socket.Addr().Unmap()
-		return socket.Port() == port && (isName || addr.IsUnspecified() || addr == wanted)
+		return slices.Contains(ports, socket.Port()) && (isName || addr.IsUnspecified() || addr == wanted)
 	}), nil
 }

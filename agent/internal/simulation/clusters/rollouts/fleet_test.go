@@ -61,6 +61,8 @@ type server struct {
 	dial    check.Dial // connects to its web server; nil without a smoke test
 	// configured means that web is in its settings, so that it awaits its release.
 	configured bool
+	// tagged means that it has the tag role=web, and registers nothing.
+	tagged bool
 
 	release string
 	started time.Time
@@ -152,6 +154,9 @@ func (f *fleet) boot(i int) {
 		f.must(err)
 		cfg.Services = append(cfg.Services, web)
 	}
+	if s.tagged {
+		cfg.Tags["role"] = "web"
+	}
 	if s.bare {
 		cfg.EventHandlers = nil
 	}
@@ -169,9 +174,10 @@ func (f *fleet) boot(i int) {
 	f.must(inmemory.Boot(ctx, a, f.net, addr(i), host.Host{
 		Sockets: sockets, ClockOffset: clock + time.Duration(i)*time.Second,
 		Check: probe, DialInstaller: f.dialInstaller(s), DialService: s.dial,
-		Shell: func(_ string, env []string, value []byte) error { return f.handle(s, env, string(value)) },
+		PortClosed: func(uint16) bool { return !f.listens(s) },
+		Shell:      func(_ string, env []string, value []byte) error { return f.handle(s, env, string(value)) },
 	}))
-	if known, _ := a.Session().Services(ctx, api.ServicesRequest{}); len(known.Services) == 0 {
+	if known, _ := a.Session().Services(ctx, api.ServicesRequest{}); len(known.Services) == 0 && !s.tagged {
 		_, err = a.Session().ServiceRegister(ctx, api.ServiceRegisterRequest{Definition: []byte(`{"name":"web","port":80,"check":{"ttl":"1h"}}`)})
 		f.must(err)
 	}
@@ -232,6 +238,13 @@ func (s *server) healthy() bool {
 		return false
 	}
 	return age >= time.Second && !strings.HasPrefix(s.release, "500") && (s.release != "late" || age < 10*time.Second)
+}
+
+// listens reports whether the program of a host is installed, and has started.
+func (f *fleet) listens(s *server) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return s.release != "" && s.healthy()
 }
 
 func (f *fleet) probe(s *server) (status service.Status) {

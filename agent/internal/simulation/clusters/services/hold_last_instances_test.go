@@ -84,8 +84,9 @@ func simulateDatabases(t *testing.T, change func(*agent.Config), results []servi
 func (d *databases) host(n int) host.Host {
 	d.sockets[n].Store(new(simnet.Loopback))
 	return host.Host{
-		Sockets: d.sockets[n].Load(),
-		Check:   func(string) service.Status { return d.results[n].Load().(service.Status) },
+		Sockets:    d.sockets[n].Load(),
+		Check:      func(string) service.Status { return d.results[n].Load().(service.Status) },
+		PortClosed: func(uint16) bool { return true },
 		DialService: func(ctx context.Context, _, _ string) (net.Conn, error) {
 			d.probes.Add(1)
 			if d.off.Load() {
