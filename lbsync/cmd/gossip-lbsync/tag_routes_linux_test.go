@@ -293,7 +293,7 @@ func (s routeSite) churn() (stop func() (added int)) {
 	return stop
 }
 
-// Each new route replaces the loop. That must neither cut a stream, nor restart drain.timeout.
+// A new route must neither cut a stream, nor restart drain.timeout.
 func TestNewRoutesKeepStreamsAndDrains(t *testing.T) {
 	t.Parallel()
 	s := newRouteSite(t)
@@ -365,7 +365,7 @@ func TestUpdatesBehindRoutesLoseNoRequest(t *testing.T) {
 		stop()
 	}
 
-	// The failures must still be known in later loops.
+	// The failures must still be known after further routes.
 	for range 20 {
 		s.routes("shop.example.com/fail", "500")
 	}

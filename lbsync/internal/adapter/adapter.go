@@ -120,14 +120,10 @@ type PartialReader interface {
 	ReadPart(context.Context, Part) (Actual, error)
 }
 
-// Continuer is implemented by adapters that depend on the found services of their target. The others
-// are kept when these change.
-type Continuer interface {
-	// Successor returns an adapter for the target with other services. It does no I/O, and may run
-	// beside the other methods.
-	Successor(config.Target) Adapter
-	// Continue takes over what the adapter that has made this one has learned. That one is no longer used.
-	Continue(earlier Adapter)
+// Reconfigurer is implemented by adapters that depend on the routes of their target.
+type Reconfigurer interface {
+	// SetConfig replaces the target by one that differs only in what config.Config.Expand adds.
+	SetConfig(config.Target)
 }
 
 // Part selects what ReadPart reads.

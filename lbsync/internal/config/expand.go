@@ -10,7 +10,7 @@ import (
 )
 
 // This file turns service "*" and a service with routes into ordinary services and backends. So the
-// rest of the program works with a fixed list of services.
+// rest of the program needs no rules of its own for them.
 
 // AllServices is the name of the block that stands for each service in the cluster.
 const AllServices = "*"
@@ -18,6 +18,9 @@ const AllServices = "*"
 // IsRoutes reports whether the service is the block with routes. It never has servers: it fills the
 // backends that no claim uses.
 func (s Service) IsRoutes() bool { return len(s.Spec.Domains) > 0 && s.Spec.Route == "" }
+
+// HasRoutes reports whether Expand has given the target the backends of routes.
+func (t Target) HasRoutes() bool { return t.HAProxy != nil && t.HAProxy.Routes != nil }
 
 // MapPath returns the path of the map of routes that belongs to a generated file.
 func MapPath(dest string) string { return dest + ".map" }

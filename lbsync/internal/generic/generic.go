@@ -48,11 +48,6 @@ func New(cfg config.Target, builtin func(adapter.Pools) []byte) (*Adapter, error
 	return a, nil
 }
 
-// Copy returns an adapter with the same templates and variables, for the target with other services.
-func (a *Adapter) Copy(cfg config.Target, builtin func(adapter.Pools) []byte) *Adapter {
-	return &Adapter{cfg: cfg, templates: a.templates, builtin: builtin, variables: a.variables}
-}
-
 // Templated reports whether the first file has a template.
 func (a *Adapter) Templated() bool { return a.templates[0] != nil }
 

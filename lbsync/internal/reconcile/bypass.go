@@ -21,7 +21,7 @@ func (w *worker) endBypass(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), endBypassLimit)
 	defer cancel()
 
-	input, _ := w.loop.shared.watch(w.Updater)
+	input, _ := w.nextInput()
 	pools := input.pools()
 	for name, set := range pools.Services {
 		set.Bypassed = nil

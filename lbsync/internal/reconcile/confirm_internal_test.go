@@ -53,20 +53,11 @@ func TestVerdictsOfATarget(t *testing.T) {
 	}
 }
 
-// updaterOf is a target with some services.
-type updaterOf struct {
-	Updater
-	services []string
-}
-
-func (u updaterOf) Config() config.Target { return config.Target{Services: u.services} }
-func (updaterOf) Traits() adapter.Traits  { return adapter.Traits{} }
-
 func TestPartsAreAnnounced(t *testing.T) {
 	t.Parallel()
 	blue := desired.Spec{Published: "web", Filter: desired.Filter{Tags: []string{"blue"}, Meta: map[string]string{"v": "2"}}}
 	zones := desired.Spec{Tags: []desired.Match{{Key: "env", Exact: "prod"}, {Key: "zone", Pattern: regexp.MustCompile("^[ab]$")}}}
-	l := Loop{workers: []*worker{{Updater: updaterOf{services: []string{"web", "blue", "db"}}}}, cfg: &config.Config{
+	l := Loop{workers: []*worker{workerOf(config.Target{Services: []string{"web", "blue", "db"}})}, cfg: &config.Config{
 		Services: []config.Service{{Name: "web"}, {Name: "blue", Spec: blue}, {Name: "unused", Spec: blue}, {Name: "db", Spec: zones}},
 	}}
 	const want = "[{web [blue] map[v:2] map[] map[]} {db [] map[] map[env:prod] map[zone:^[ab]$]}]"

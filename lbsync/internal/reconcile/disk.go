@@ -101,13 +101,6 @@ func (s *saver) flush() {
 	}
 }
 
-// failures returns the records whose last write has failed.
-func (s *saver) failures() []*saving {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return slices.Clone(s.failed)
-}
-
 func (s *saver) stalled() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -179,7 +172,7 @@ func (w *worker) followDuringWrites(ctx context.Context) {
 
 		// Update the servers if the input has changed, and otherwise once per maxWatch. Do not use
 		// incomplete input, which has a reason in input.waits.
-		input, _ := w.loop.shared.watch(w.Updater)
+		input, _ := w.loop.shared.watch(w)
 		due := !maps.Equal(input.gens(), gens) || time.Since(updated) >= maxWatch
 		if !due || ctx.Err() != nil || input.waits != "" {
 			return

@@ -71,7 +71,7 @@ func (l *Loop) confirmEntry(q api.BalancerQuestion, open *question) (done bool, 
 		if !slices.ContainsFunc(w.Traits().Entries, coversKey) {
 			continue
 		}
-		input, _ := l.shared.watch(w.Updater)
+		input, _ := l.shared.watch(w)
 		if input.waits != "" || versionOf(input.common.entries, q.Key) != q.Version {
 			return false, cmp.Or(input.waits, "gossip-lbsync has not received the change")
 		}
@@ -114,11 +114,11 @@ func (l *Loop) Entries() ([]api.Entry, bool) {
 
 // readEntries gets the entries once. It waits for the agent as long as for a request.
 func (l *Loop) readEntries(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, l.cfg.Source.Timeout)
+	ctx, cancel := context.WithTimeout(ctx, l.agent.Timeout)
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	defer cancel()
-	wg.Go(func() { l.entries.Run(ctx, l.cfg.Source) })
+	wg.Go(func() { l.entries.Run(ctx, l.agent) })
 
 	for {
 		list, changed := l.entries.Watch()

@@ -36,6 +36,8 @@ func (*fakeTarget) Read(context.Context) (adapter.Actual, error) {
 	return adapter.Actual{Instance: "7@1"}, nil
 }
 
+func (f *fakeTarget) SetConfig(cfg config.Target) { f.cfg = cfg }
+
 func (*fakeTarget) OnSlowDisk(func(time.Duration, apply.RuntimeUpdate)) {}
 
 func (*fakeTarget) Plan(context.Context, adapter.Pools) (apply.Result, error) {

@@ -19,7 +19,7 @@ import (
 )
 
 const (
-	// tableInterval is the shortest time between two tables, each of which replaces the loop.
+	// tableInterval is the shortest time between two tables, each of which waits for the disk.
 	tableInterval = time.Second
 	// findPause combines the changes of instances that are registered together.
 	findPause = 50 * time.Millisecond
@@ -44,33 +44,24 @@ type Finder struct {
 	store  *record.Store
 	log    *slog.Logger
 
-	changed chan struct{} // capacity 1
-	saved   bool          // this finder has saved table
+	saved bool // this finder has saved table
 
 	mu       sync.Mutex
 	table    route.Table
 	findings Findings
 }
 
-// NewFinder returns a finder that continues from a table.
-func NewFinder(cfg *config.Config, table route.Table, src Source, store *record.Store, log *slog.Logger) *Finder {
-	f := &Finder{
-		agent:   cfg.Source,
-		rules:   cfg.Rules(),
-		source:  src,
-		store:   store,
-		log:     cmp.Or(log, slog.New(slog.DiscardHandler)),
-		changed: make(chan struct{}, 1),
-		table:   table,
+// NewFinder returns a finder that continues from the table of a configuration.
+func NewFinder(cfg *config.Config, src Source, store *record.Store, log *slog.Logger) *Finder {
+	return &Finder{
+		agent:  cfg.Source,
+		rules:  cfg.Rules(),
+		source: src,
+		store:  store,
+		log:    cmp.Or(log, slog.New(slog.DiscardHandler)),
+		table:  cfg.Table,
 	}
-	if !table.Equal(cfg.Table) {
-		f.changed <- struct{}{}
-	}
-	return f
 }
-
-// Changed signals that Table may have another result.
-func (f *Finder) Changed() <-chan struct{} { return f.changed }
 
 // Table returns the newest table.
 func (f *Finder) Table() route.Table {
@@ -86,9 +77,9 @@ func (f *Finder) Findings() Findings {
 	return f.findings
 }
 
-// Run searches after each change of the members or the entries, until ctx ends. loop returns the
-// current loop, which knows whether a view can be trusted.
-func (f *Finder) Run(ctx context.Context, loop func() *Loop) {
+// Run searches after each change of the members or the entries, until ctx ends. It gives each new
+// table to the loop, which knows whether a view can be trusted.
+func (f *Finder) Run(ctx context.Context, loop *Loop) {
 	var watch sync.WaitGroup
 	defer watch.Wait()
 	owners := source.NewEntries(nil)
@@ -103,7 +94,7 @@ func (f *Finder) Run(ctx context.Context, loop func() *Loop) {
 		entries, entriesChanged := owners.Watch()
 		before := f.Table()
 
-		distrust, until := loop().distrustOfTable(view, f.agent.Settle)
+		distrust, until := loop.distrustOfTable(view, f.agent.Settle)
 		var findings Findings
 		switch {
 		case distrust != "":
@@ -118,12 +109,9 @@ func (f *Finder) Run(ctx context.Context, loop func() *Loop) {
 		f.report(findings)
 
 		pause := min(max(findPause, 9*time.Since(start)), tableInterval)
-		if !f.Table().Equal(before) {
+		if table := f.Table(); !table.Equal(before) {
 			pause = tableInterval
-			select {
-			case f.changed <- struct{}{}:
-			default:
-			}
+			loop.SetTable(ctx, table)
 		}
 
 		var retry <-chan time.Time

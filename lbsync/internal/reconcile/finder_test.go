@@ -2,6 +2,7 @@ package reconcile_test
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -77,8 +78,8 @@ func TestTableStaysWhileTheViewIsUnreliable(t *testing.T) {
 				o.Source = src
 				loop := mustNew(t, o)
 				defer inBackground(t, loop.Run)()
-				finder := reconcile.NewFinder(o.Config, o.Config.Table, src, o.Store, nil)
-				defer inBackground(t, func(ctx context.Context) { finder.Run(ctx, func() *reconcile.Loop { return loop }) })()
+				finder := reconcile.NewFinder(o.Config, src, o.Store, nil)
+				defer inBackground(t, func(ctx context.Context) { finder.Run(ctx, loop) })()
 				time.Sleep(time.Minute)
 
 				src.set(func(v *client.View) { v.Confidence = &c.confidence })
@@ -111,7 +112,7 @@ func (f failingTarget) Apply(ctx context.Context, _ adapter.Pools, _ apply.Permi
 }
 
 // A deploy compares the totals of its questions, so they must neither start again nor miss a response.
-func TestNextLoopContinuesTheTotals(t *testing.T) {
+func TestTotalsOutlastNewTables(t *testing.T) {
 	t.Parallel()
 	o := allServices(t)
 	synctest.Test(t, func(t *testing.T) {
@@ -121,10 +122,9 @@ func TestNextLoopContinuesTheTotals(t *testing.T) {
 		o.Source = src
 		o.Targets = []reconcile.Updater{failingTarget{&fakeTarget{cfg: o.Config.Targets[0]}, &failed}}
 
-		const loops = 3
-		for n := range uint64(loops) {
-			loop := mustNew(t, o)
-			stop := inBackground(t, loop.Run)
+		loop := mustNew(t, o)
+		defer inBackground(t, loop.Run)()
+		for n := range uint64(3) {
 			time.Sleep(time.Second)
 			failed.Add(10)
 
@@ -132,16 +132,11 @@ func TestNextLoopContinuesTheTotals(t *testing.T) {
 			loop.Answer(question)
 			synctest.Wait()
 			if got := loop.Answer(question).Responses.All(); len(got) != 1 || got[0].Errors != uint64(failed.Load()) {
-				t.Errorf("loop %d: got %+v, want %d errors", n, got, failed.Load())
+				t.Errorf("table %d: got %+v, want %d errors", n, got, failed.Load())
 			}
 
-			if n < loops-1 {
-				loop.WillContinue()
-			}
-			stop()
-			failed.Add(1) // between two loops
-			o.Earlier = loop.HandOver()
-			o.Continues = loop
+			failed.Add(1)
+			loop.SetTable(t.Context(), route.Table{Known: true, Services: []string{fmt.Sprint("new-", n), "web"}})
 		}
 	})
 }

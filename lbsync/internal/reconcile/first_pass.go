@@ -48,7 +48,7 @@ func (l *Loop) triedAll() bool {
 	l.mu.Unlock()
 
 	for _, w := range l.workers {
-		input, _ := l.shared.watch(w.Updater)
+		input, _ := l.shared.watch(w)
 		w.mu.Lock()
 		triedInput := decided && maps.Equal(w.triedGens, input.gens())
 		done := triedInput || w.status.State == OnHold

@@ -48,13 +48,14 @@ func (l *Loop) HandOver() Handover {
 
 // ForgetMetrics drops the metrics of the services and targets that the next loop lacks.
 func (l *Loop) ForgetMetrics(next *Loop) {
-	for _, old := range l.cfg.Services {
-		if !slices.ContainsFunc(next.cfg.Services, func(s config.Service) bool { return s.Name == old.Name }) {
+	before, after := l.Config(), next.Config()
+	for _, old := range before.Services {
+		if !slices.ContainsFunc(after.Services, func(s config.Service) bool { return s.Name == old.Name }) {
 			l.metrics.Forget("service", old.Name)
 		}
 	}
-	for _, old := range l.cfg.Targets {
-		if !slices.ContainsFunc(next.cfg.Targets, func(t config.Target) bool { return t.ID() == old.ID() }) {
+	for _, old := range before.Targets {
+		if !slices.ContainsFunc(after.Targets, func(t config.Target) bool { return t.ID() == old.ID() }) {
 			l.metrics.Forget("target", old.ID())
 		}
 	}

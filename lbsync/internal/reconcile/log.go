@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"slices"
 	"strings"
 
@@ -110,10 +111,19 @@ func (t *changeLog) log(key, text string, write func()) {
 	if t.last[key] == text {
 		return
 	}
-	t.last[key] = text
+	if text == "" {
+		delete(t.last, key)
+	} else {
+		t.last[key] = text
+	}
 	if write != nil {
 		write()
 	}
+}
+
+// forget deletes the texts of a service.
+func (t *changeLog) forget(service string) {
+	maps.DeleteFunc(t.last, func(key, _ string) bool { return strings.HasPrefix(key, service+" ") })
 }
 
 func words(list []string) string { return strings.Join(list, " ") }

@@ -141,7 +141,7 @@ func (l *Loop) Once(ctx context.Context, mode Mode, progress func(string)) (Repo
 	defer l.saver.flush()
 
 	// Collect the input: members, addresses of host names, entries, and the health of the servers.
-	settle := l.cfg.Source.Settle
+	settle := l.agent.Settle
 	if mode == Preview {
 		settle = 0
 	}
@@ -220,7 +220,7 @@ func (l *Loop) saveOnce(statuses []decide.Status, progress func(string)) error {
 // once updates a target as far as the mode allows, unless its input is incomplete or it is on hold.
 // It plans first, so that it can report to progress what it is about to do.
 func (l *Loop) once(ctx context.Context, w *worker, mode Mode, progress func(string)) Outcome {
-	desired, _ := l.shared.watch(w.Updater)
+	desired, _ := l.shared.watch(w)
 	pools := desired.pools()
 	o := Outcome{ID: w.ID(), Files: w.Config().Files, Planned: true, Skipped: desired.waits}
 	if until := l.heldUntil(w.ID()); !until.IsZero() {
@@ -296,7 +296,7 @@ func (l *Loop) readBalancers(ctx context.Context) {
 // await waits for a view from a connected agent, and until its list of members is settled. It fails
 // when ctx ends, or if the agent refuses the key.
 func (l *Loop) await(ctx context.Context, settle time.Duration, progress func(string)) (client.View, error) {
-	agent := l.cfg.Source.Address
+	agent := l.agent.Address
 	var cause error // of the last failed attempt
 
 	// Each of the two messages is printed at most once.

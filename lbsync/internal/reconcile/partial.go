@@ -76,7 +76,7 @@ func (s *schedule) beginProbe(now time.Time, servers int) (all bool) {
 
 // update makes a pass. It compares everything only if that is due.
 func (w *worker) update(ctx context.Context, input desiredState) (apply.Result, error) {
-	resync := w.schedule.beginPass(time.Now(), w.loop.cfg.Source.Resync, input.resyncs)
+	resync := w.schedule.beginPass(time.Now(), w.loop.agent.Resync, input.resyncs)
 	if partial, ok := w.Updater.(partialUpdater); ok && !resync {
 		return partial.ApplyChanges(ctx, input.pools(), w.permission(ctx))
 	}
@@ -91,7 +91,7 @@ func (w *worker) readPart(ctx context.Context, part adapter.Part) (adapter.Actua
 		return w.Read(ctx)
 	}
 
-	input, _ := w.loop.shared.watch(w.Updater)
+	input, _ := w.loop.shared.watch(w)
 	part.Services = input.pools().Services.Unsteady()
 	for name, urgent := range w.loop.shared.urgentServices() {
 		if urgent {

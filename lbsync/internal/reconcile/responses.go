@@ -192,9 +192,6 @@ func (w *worker) noteCounters(actual adapter.Actual, err error) {
 
 	w.loop.mu.Lock()
 	defer w.loop.mu.Unlock()
-	if w.replaced {
-		return
-	}
 	w.sample.err = err
 	if err != nil {
 		return
@@ -206,7 +203,7 @@ func (w *worker) noteCounters(actual adapter.Actual, err error) {
 	}
 
 	servers := sync.OnceValue(func() map[string][]adapter.ActualServer { return serversByService(actual.Servers) })
-	for _, s := range w.services {
+	for _, s := range w.assigned.Load().services {
 		// A service that was not read must not seem to have had no requests, unless that is known.
 		switch {
 		case newProcess || !actual.Skipped[s.Name]:
@@ -331,10 +328,7 @@ func (l *Loop) countResponses(service string, open *question) api.BalancerAnswer
 	for _, w := range l.targetsOf(service) {
 		if w.hasCounters() && w.counted.Before(open.first) {
 			done = false
-			select {
-			case w.count <- struct{}{}:
-			default: // a read is already requested
-			}
+			signal(w.count)
 		}
 	}
 	if !done {

@@ -46,14 +46,14 @@ func IsRouteProblem(p api.BalancerProblem) bool {
 // routeWorker returns the first worker whose target has routes, or nil.
 func (l *Loop) routeWorker() *worker {
 	for _, w := range l.workers {
-		if h := w.Config().HAProxy; h != nil && h.Routes != nil {
+		if w.Config().HasRoutes() {
 			return w
 		}
 	}
 	return nil
 }
 
-// routeStatus returns the claims and the owners, sorted by route.
+// routeStatus returns the claims and the owners, sorted by route. The caller holds mu.
 func (l *Loop) routeStatus() (list []RouteStatus) {
 	block := ""
 	for _, t := range l.cfg.Targets {
@@ -83,9 +83,10 @@ func (l *Loop) routeStatus() (list []RouteStatus) {
 // ownedRoutes returns the routes that lead to a backend, for the agent.
 func (l *Loop) ownedRoutes() (list []api.BalancerRoute) {
 	names := l.seenHostNames()
-	for _, c := range l.cfg.Table.Claims {
+	table := l.Config().Table
+	for _, c := range table.Claims {
 		host, _, _ := strings.Cut(c.Route, "/")
-		if l.cfg.Table.Owners[c.Route] == c.Service && !slices.Contains(names, host) {
+		if table.Owners[c.Route] == c.Service && !slices.Contains(names, host) {
 			list = append(list, api.BalancerRoute{Route: c.Route, Service: c.Service})
 		}
 	}
@@ -94,11 +95,11 @@ func (l *Loop) ownedRoutes() (list []api.BalancerRoute) {
 
 // routeProblems returns the problems of routes and found services. The caller holds mu.
 func (l *Loop) routeProblems() (list []api.BalancerProblem) {
-	if l.findings == nil {
+	if l.finder == nil {
 		return nil
 	}
 	table := l.cfg.Table
-	list = l.findings().problems(table)
+	list = l.finder.Findings().problems(table)
 
 	w := l.routeWorker()
 	if w != nil {
@@ -145,7 +146,8 @@ func (l *Loop) emptyRoutes() (list []api.BalancerProblem) {
 	return list
 }
 
-// hiddenRoutes returns a warning for each claim on a name that "init -host" has given away.
+// hiddenRoutes returns a warning for each claim on a name that "init -host" has given away. The
+// caller holds mu.
 func (l *Loop) hiddenRoutes() (list []api.BalancerProblem) {
 	names := l.seenHostNames()
 	for _, c := range l.cfg.Table.Claims {
@@ -256,7 +258,8 @@ func (l *Loop) whyRouted(service, member string) (decide.Why, bool) {
 	return out, len(clauses) > 0
 }
 
-// correctByOwner adjusts the explanation for a claim whose backend gets no requests.
+// correctByOwner adjusts the explanation for a claim whose backend gets no requests. The caller
+// holds mu.
 func (l *Loop) correctByOwner(w decide.Why) decide.Why {
 	claim, isClaim := route.ClaimOf(w.Service)
 	host, _, _ := strings.Cut(claim.Route, "/")

@@ -31,6 +31,7 @@ type sharedState struct {
 	changed        chan struct{}
 	targets        map[string]observed     // by target ID
 	combined       map[string]decide.Facts // the result of facts; nil after a change of targets
+	combinedFor    *config.Config          // its argument
 	observedChange chan struct{}           // signals a change of targets; capacity 1
 	urgent         map[string]time.Time    // by service: until when an update waits for it
 }
@@ -63,6 +64,17 @@ func (b *sharedState) setServers(name string, e desiredSet) {
 	b.wake()
 }
 
+// dropServices forgets services that no assignment has any more, and wakes the targets.
+func (b *sharedState) dropServices(names []string) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for _, name := range names {
+		delete(b.sets, name)
+		delete(b.urgent, name)
+	}
+	b.wake()
+}
+
 func (b *sharedState) setCommon(c common) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -89,6 +101,7 @@ func (b *sharedState) requestResync() {
 
 // desiredState is the input of a target.
 type desiredState struct {
+	assigned  *assignment
 	sets      map[string]desiredSet // the services of the target
 	common    common
 	commonGen uint64
@@ -130,14 +143,20 @@ func (o desiredState) inTransition() bool {
 }
 
 // watch returns the desired state of a target, and a channel that is closed at the next change.
-func (b *sharedState) watch(t Updater) (desiredState, <-chan struct{}) {
+func (b *sharedState) watch(w *worker) (desiredState, <-chan struct{}) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	return b.inputOf(w.assigned.Load(), w.Traits()), b.changed
+}
 
-	o := desiredState{sets: map[string]desiredSet{}, common: b.common, commonGen: b.commonGen, resyncs: b.resyncs}
-	services := t.Config().Services
+// inputOf returns the desired state of a target. The caller holds mu.
+func (b *sharedState) inputOf(assigned *assignment, traits adapter.Traits) desiredState {
+	services := assigned.target.Services
+	o := desiredState{assigned: assigned, common: b.common, commonGen: b.commonGen, resyncs: b.resyncs}
+	o.sets = make(map[string]desiredSet, len(services))
+
 	// Only a target that reads entries, or has no service to wait for, waits for the common input.
-	if len(t.Traits().Entries) > 0 || len(services) == 0 {
+	if len(traits.Entries) > 0 || len(services) == 0 {
 		o.waits = b.common.waits
 	}
 	for _, name := range services {
@@ -145,21 +164,23 @@ func (b *sharedState) watch(t Updater) (desiredState, <-chan struct{}) {
 		if !ok {
 			o.waits = "the servers of service " + name + " are not known yet"
 		}
-		if len(e.set.Bypassed) > 0 && !t.Config().CanBypass(name) {
+		if len(e.set.Bypassed) > 0 && !assigned.target.CanBypass(name) {
 			e.set.Bypassed = nil
 		}
 		o.sets[name] = e
 	}
-	if waits := t.Config().Waits; waits != "" {
+	if waits := assigned.target.Waits; waits != "" {
 		o.waits = waits
 	}
-	return o, b.changed
+	return o
 }
 
 // Input returns what the loop knows of the input of a target, and whether that input is complete.
 // The target may belong to another configuration.
 func (l *Loop) Input(t Updater) (pools adapter.Pools, complete bool) {
-	o, _ := l.shared.watch(t)
+	l.shared.mu.Lock()
+	defer l.shared.mu.Unlock()
+	o := l.shared.inputOf(&assignment{target: t.Config()}, t.Traits())
 	return o.pools(), o.waits == ""
 }
 
@@ -173,10 +194,7 @@ func (b *sharedState) report(id string, found observed) {
 	}
 	b.targets[id] = found
 	b.combined = nil
-	select {
-	case b.observedChange <- struct{}{}:
-	default:
-	}
+	signal(b.observedChange)
 }
 
 // updateHealth stores the state of a load balancer between two passes if the health of a server
@@ -201,7 +219,7 @@ func (b *sharedState) facts(cfg *config.Config) map[string]decide.Facts {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 
-	if b.combined != nil {
+	if b.combined != nil && b.combinedFor == cfg {
 		return b.combined
 	}
 
@@ -248,6 +266,7 @@ func (b *sharedState) facts(cfg *config.Config) map[string]decide.Facts {
 		}
 	}
 	b.combined = out
+	b.combinedFor = cfg
 	return out
 }
 

@@ -157,13 +157,13 @@ func (l *Loop) Status() Status {
 	defer l.mu.Unlock()
 
 	view := l.view
-	distrust, _ := source.Trust(view, l.failures, l.cfg.Source.Settle, time.Now())
+	distrust, _ := source.Trust(view, l.failures, l.agent.Settle, time.Now())
 	out := Status{
 		Overrides: l.overrides.Live(time.Now()),
 		Services:  []ServiceStatus{},
 		Targets:   []TargetStatus{},
 		Agent: AgentStatus{
-			Address:   l.cfg.Source.Address,
+			Address:   l.agent.Address,
 			Connected: view.Connected,
 			Since:     view.Since,
 			Members:   map[string]int{},
@@ -275,5 +275,5 @@ func (l *Loop) Ready() string {
 func (l *Loop) Alive() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return time.Since(l.lastStep) < 3*l.cfg.Source.Resync
+	return time.Since(l.lastStep) < 3*l.agent.Resync
 }

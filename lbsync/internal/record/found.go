@@ -104,9 +104,17 @@ func (s *Store) Prune(earlier, next *config.Config) error {
 		if used[name] {
 			continue
 		}
-		if err := os.Remove(filepath.Join(s.dir, name+".json")); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return fmt.Errorf("state: %w", err)
+		if err := s.Delete(name); err != nil {
+			return err
 		}
+	}
+	return nil
+}
+
+// Delete deletes a record, if it exists.
+func (s *Store) Delete(name string) error {
+	if err := os.Remove(filepath.Join(s.dir, name+".json")); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("state: %w", err)
 	}
 	return nil
 }

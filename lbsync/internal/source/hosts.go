@@ -27,25 +27,29 @@ type Lookup func(ctx context.Context, network, host string) ([]netip.Addr, error
 // of an external service, or the WAN address of an instance in another site. Complete does not wait
 // for lookups.
 type Hosts struct {
-	services []string
-	lookup   Lookup
-	added    chan struct{} // capacity 1
+	lookup Lookup
+	added  chan struct{} // capacity 1
 
-	mu    sync.Mutex
-	addrs map[string][]string // of the names in use
+	mu       sync.Mutex
+	services map[string]bool     // by the name in lower case
+	addrs    map[string][]string // of the names in use
 }
 
 // NewHosts returns a resolver for the instances of these services.
 func NewHosts(services []string, lookup Lookup) *Hosts {
-	return &Hosts{services: services, lookup: lookup, added: make(chan struct{}, 1)}
+	h := &Hosts{lookup: lookup, added: make(chan struct{}, 1)}
+	h.SetServices(services)
+	return h
 }
 
-// Continue starts with the addresses of an earlier resolver, which stay if a lookup fails. Call it
-// before the other methods.
-func (h *Hosts) Continue(earlier *Hosts) {
-	earlier.mu.Lock()
-	defer earlier.mu.Unlock()
-	h.addrs = maps.Clone(earlier.addrs)
+// SetServices replaces the services whose instances are resolved.
+func (h *Hosts) SetServices(services []string) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.services = make(map[string]bool, len(services))
+	for _, name := range services {
+		h.services[strings.ToLower(name)] = true
+	}
 }
 
 // Complete is for instances of the configured services whose address is a host name that is not
@@ -60,7 +64,7 @@ func (h *Hosts) Complete(members []api.Member) []api.Member {
 	for n, m := range members {
 		for k, i := range m.Registered {
 			unresolved := i.Address != "" && len(i.Resolved) == 0
-			if !unresolved || !h.follows(i.Name) || net.ParseIP(i.Address) != nil {
+			if !unresolved || !h.services[strings.ToLower(i.Name)] || net.ParseIP(i.Address) != nil {
 				continue
 			}
 			if len(used) == 0 { // the first change
@@ -79,10 +83,6 @@ func (h *Hosts) Complete(members []api.Member) []api.Member {
 	}
 	h.addrs = used
 	return members
-}
-
-func (h *Hosts) follows(name string) bool {
-	return slices.ContainsFunc(h.services, func(configured string) bool { return strings.EqualFold(configured, name) })
 }
 
 // Run resolves the names until ctx ends. It calls changed if a name has other addresses.

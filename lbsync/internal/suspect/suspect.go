@@ -34,12 +34,12 @@ const (
 // Tests runs one test for each address. Safe for concurrent use.
 type Tests struct {
 	answers func(context.Context, netip.AddrPort) bool
+	changed func()
 	running sync.WaitGroup
 
-	mu      sync.Mutex
-	changed func()
-	tests   map[netip.AddrPort]*test
-	slow    map[netip.AddrPort]time.Time // when each server was last slow or silent
+	mu    sync.Mutex
+	tests map[netip.AddrPort]*test
+	slow  map[netip.AddrPort]time.Time // when each server was last slow or silent
 }
 
 type test struct {
@@ -56,13 +56,6 @@ func New(answers func(context.Context, netip.AddrPort) bool, changed func()) *Te
 		tests:   map[netip.AddrPort]*test{},
 		slow:    map[netip.AddrPort]time.Time{},
 	}
-}
-
-// Notify replaces the function changed of New, for a loop that continues the tests of another.
-func (t *Tests) Notify(changed func()) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.changed = changed
 }
 
 // Follow starts the tests of the statuses that have not run yet, and ends all others.
@@ -186,9 +179,8 @@ func (t *Tests) noteSlow(addr netip.AddrPort) {
 func (t *Tests) setSilent(own *test, silent bool) {
 	t.mu.Lock()
 	own.silent = silent
-	changed := t.changed
 	t.mu.Unlock()
-	changed()
+	t.changed()
 }
 
 // sleepUntil returns false if ctx ends first.

@@ -2,10 +2,10 @@ package decide
 
 import (
 	"fmt"
-	"maps"
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/x/guard"
+	"github.com/gossip/gossip/lbsync/internal/config"
 )
 
 // This file is for configurations whose services change with the cluster.
@@ -13,24 +13,30 @@ import (
 // Has reports whether there is a service of this name.
 func (d *Decider) Has(name string) bool { return d.byName[name] != nil }
 
-// Continue copies the state of each service that an earlier decider with the same settings has. Unlike
-// Kept, that includes the generations, the waits and the times of held removals. The earlier decider
-// can still be read.
-func (d *Decider) Continue(earlier *Decider) {
-	d.view = earlier.view
-	for _, s := range d.services {
-		old := earlier.byName[s.cfg.Name]
-		if old == nil {
-			continue
+// SetServices adds the services that are new, drops those that are missing, and returns the names of
+// the dropped ones. It does not touch any other service.
+func (d *Decider) SetServices(services []config.Service) (dropped []string) {
+	earlier := d.byName
+	d.services = make([]*service, 0, len(services))
+	d.byName = make(map[string]*service, len(services))
+	for _, cfg := range services {
+		s := earlier[cfg.Name]
+		if s == nil {
+			s = newService(cfg, Initial{})
+			// A target may still report a generation of a dropped service with this name.
+			s.gen += d.droppedGen
 		}
-		*s = *old
-		s.heldSince = maps.Clone(old.heldSince)
-		s.released = maps.Clone(old.released)
-		s.instances = make(map[string]*tracked, len(old.instances))
-		for name, i := range old.instances {
-			s.instances[name] = new(*i)
+		d.services = append(d.services, s)
+		d.byName[cfg.Name] = s
+	}
+
+	for name, s := range earlier {
+		if !d.Has(name) {
+			dropped = append(dropped, name)
+			d.droppedGen = max(d.droppedGen, s.gen)
 		}
 	}
+	return dropped
 }
 
 // Forgotten returns why a list of members must not remove found services and routes, as a clause, or
