@@ -90,7 +90,7 @@ func (s *service) followSuspects(view View, want desired.Result) (tests []PortTe
 			s.bypassed = append(s.bypassed, group.silent...)
 		}
 		for _, name := range group.suspected {
-			addr := addressOf(s.instances[name].Server)
+			addr := s.instances[name].Server.AddrPort()
 			tests = append(tests, PortTest{Addr: addr, Peers: group.peers, Reloads: s.cfg.BypassReloads})
 		}
 	}
@@ -126,12 +126,12 @@ func (s *service) priorityGroups(view View, want desired.Result, earlier []strin
 
 		works := i.Ask == instance.Wants && want.MemberAlive(i.Server.Member) && facts.serves(name, i.State)
 		switch {
-		case suspected && view.Unanswered[addressOf(i.Server)]:
+		case suspected && view.Unanswered[i.Server.AddrPort()]:
 			group.silent = append(group.silent, name)
 		case works:
 			group.serving++
 			if !suspected && len(group.peers) < testedPeers {
-				group.peers = append(group.peers, addressOf(i.Server))
+				group.peers = append(group.peers, i.Server.AddrPort())
 			}
 		}
 	}

@@ -37,6 +37,7 @@ func (s *service) applyGuard(
 	at time.Time, view View, want desired.Result, route route, over Overrides, facts Facts,
 ) decision {
 	working := s.holdsByEvidence(view, want, facts) // servers of failed members that may still work
+	unreachable := s.unreachable(at, view)
 	in := s.guardInput(at, view, route)
 	// The budget is the number of failed servers that max_removal still allows to remove.
 	s.window.Refund(in.size)
@@ -50,7 +51,7 @@ func (s *service) applyGuard(
 		d.Removed = append(d.Removed, in.unguarded...)
 		slices.Sort(d.Removed)
 		d = s.holdUntilServing(at, d, facts, released)
-		d = s.removeDown(d, facts, view.Unreachable[s.cfg.Name], trusted)
+		d = s.removeDown(d, facts, unreachable, trusted)
 		return s.holdStarting(at, d, want, facts, released)
 	}
 

@@ -135,7 +135,7 @@ func (r Roles) handOver(successor desired.Server, want desired.Result, drainEnd 
 }
 
 func roleOf(s desired.Server) Role {
-	return Role{Name: s.Name, Member: s.Member, Addr: addressOf(s.Server)}
+	return Role{Name: s.Name, Member: s.Member, Addr: s.Server.AddrPort()}
 }
 
 // holdsOthers reports whether the server of a stopped agent still shares the traffic.

@@ -214,23 +214,3 @@ func HeldByLimit(h guard.Held) bool { return h.Rule == guard.RuleBudget || h.Rul
 func (i *tracked) gone() bool {
 	return i.Ask.Dead() || i.Ask == instance.Left || i.Ask == instance.Withdrew
 }
-
-// unchecked returns the servers that removeDown would remove if they were down, but that no load
-// balancer checks. Those in unreachable stay in the result while their removal is pending.
-func (s *service) unchecked(held []guard.Held, facts Facts, unreachable []string) (servers []pool.Server) {
-	names := slices.Clone(unreachable)
-	for _, h := range held {
-		if HeldByLimit(h) {
-			names = append(names, h.Name)
-		}
-	}
-	slices.Sort(names)
-
-	for _, name := range slices.Compact(names) {
-		i := s.instances[name]
-		if i != nil && i.Traffic() && i.gone() && !facts.Servers[name].HealthKnown {
-			servers = append(servers, i.Server)
-		}
-	}
-	return servers
-}

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/lbsync/internal/desired"
-	"github.com/gossip/gossip/lbsync/internal/pool"
 )
 
 // This file decides whose sessions are closed. A removed server gets no new connections, but a pool
@@ -29,6 +28,8 @@ const (
 	// maxSilence is as long as the keepalive of a backend waits for an idle session. A session with
 	// unacknowledged data sends no keepalive, and Linux gives it up only after 15 minutes.
 	maxSilence = time.Minute
+	// silenceInterval leaves 5 s between an attempt that times out and the next one.
+	silenceInterval = 7 * time.Second
 	// maxRetired limits the memory if an old worker never exits. The oldest servers are forgotten.
 	maxRetired = 256
 )
@@ -65,7 +66,7 @@ func (s *service) followSessions(at time.Time, view View, want desired.Result) {
 		if !s.staysRetired(r, want, facts) {
 			continue
 		}
-		reason, delay := s.closeReason(r, want, replaceable, view.Silent[r.Addr])
+		reason, delay := s.closeReason(r, want, replaceable, view.port(r.Addr).Silent())
 		switch {
 		case reason == "":
 			r.Closes = time.Time{}
@@ -94,7 +95,7 @@ func (s *service) withNewlyRetired(want desired.Result) []Retired {
 			continue
 		}
 
-		r := Retired{Name: i.Server.Name, Member: i.Server.Member, Addr: addressOf(i.Server)}
+		r := Retired{Name: i.Server.Name, Member: i.Server.Member, Addr: i.Server.AddrPort()}
 		known := slices.ContainsFunc(list, func(o Retired) bool { return o.Name == r.Name && o.Addr == r.Addr })
 		if !known {
 			list = append(list, r)
@@ -107,7 +108,7 @@ func (s *service) withNewlyRetired(want desired.Result) []Retired {
 // server and no worker of a load balancer can have it any more.
 func (s *service) staysRetired(r Retired, want desired.Result, facts Facts) bool {
 	for name, i := range s.instances {
-		if i.Traffic() && (name == r.Name || addressOf(i.Server) == r.Addr) {
+		if i.Traffic() && (name == r.Name || i.Server.AddrPort() == r.Addr) {
 			return false
 		}
 	}
@@ -145,12 +146,12 @@ func (s *service) hasWorkingServer(want desired.Result, facts Facts) bool {
 	})
 }
 
-// toDial returns the addresses for which the next step needs View.Silent. A failed member alone
+// probeRetired returns the probes that show which retired servers are silent. A failed member alone
 // proves nothing: its agent may be stopped, or its gossip port blocked.
-func (s *service) toDial(want desired.Result) (list []netip.AddrPort) {
+func (s *service) probeRetired(want desired.Result) (list []Probe) {
 	for _, r := range s.retired {
 		if !want.MemberAlive(r.Member) {
-			list = append(list, r.Addr)
+			list = append(list, Probe{r.Addr, silenceInterval})
 		}
 	}
 	return list
@@ -180,7 +181,7 @@ func (s *service) fencedAddresses(at time.Time) (list []netip.AddrPort) {
 // addressInUse reports whether a server at addr has traffic, or drains and is no former primary.
 func (s *service) addressInUse(addr netip.AddrPort) bool {
 	for name, i := range s.instances {
-		if addressOf(i.Server) != addr {
+		if i.Server.AddrPort() != addr {
 			continue
 		}
 		if i.Traffic() || (i.State.In() && !s.roles.fences(name)) {
@@ -199,5 +200,3 @@ func (s *service) nextClose(at time.Time) (next time.Time) {
 	}
 	return next
 }
-
-func addressOf(s pool.Server) netip.AddrPort { return netip.AddrPortFrom(s.Addr, s.Port) }

@@ -16,14 +16,14 @@ import (
 // keep_critical, deregistered (r), passing but down in the load balancer (n), a script that times out
 // (x), and passing in an update (w). F, H and L are failed, held and left with a silent port, and S is
 // passing with one.
-func withSessions(states string, dial []netip.AddrPort) decide.View {
+func withSessions(states string, probes []decide.Probe) decide.View {
 	view := decide.View{
 		Members:  databases(strings.ToLower(states)),
 		Measured: true,
-		Silent:   map[netip.AddrPort]bool{},
 	}
 
 	var checks []string
+	var silent []netip.AddrPort
 	for n, state := range states {
 		m := &view.Members[n]
 		i := &m.Registered[0]
@@ -46,14 +46,17 @@ func withSessions(states string, dial []netip.AddrPort) decide.View {
 		case 'n':
 			check = "-"
 		case 'F', 'H', 'L', 'S':
-			for _, addr := range dial {
-				view.Silent[addr] = view.Silent[addr] || addr.Addr().String() == m.Addr.String()
+			for _, p := range probes {
+				if p.Addr.Addr().String() == m.Addr.String() {
+					silent = append(silent, p.Addr)
+				}
 			}
 		}
 		m.Tags = nil
 		checks = append(checks, m.Name+check)
 	}
 
+	view.Port = silentPorts(silent...)
 	view.Facts = map[string]decide.Facts{"web": health(strings.Join(checks, " "))}
 	return view
 }
@@ -136,7 +139,7 @@ func TestReasonsToCloseSessions(t *testing.T) {
 		now := start
 		for n, states := range strings.Fields(c.history) {
 			for range 20 {
-				view := withSessions(states, d.Status("web").Dial)
+				view := withSessions(states, d.Status("web").Probes)
 				if c.edit != nil && n > 0 {
 					c.edit(&view)
 				}
@@ -182,13 +185,13 @@ func TestServerWithoutSessionsIsNotDialled(t *testing.T) {
 	for n := range 10 {
 		d.Step(start.Add(time.Duration(n)*sec), view, true)
 	}
-	if got := d.Status("web").Dial; len(got) != 1 {
+	if got := d.Status("web").Probes; len(got) != 1 {
 		t.Fatalf("with a session: got %v", got)
 	}
 
 	view.Facts = map[string]decide.Facts{"web": health("b+")}
 	d.Step(start.Add(time.Minute), view, true)
-	if got, kept := d.Status("web").Dial, d.Kept("web").Retired; len(got)+len(kept) > 0 {
+	if got, kept := d.Status("web").Probes, d.Kept("web").Retired; len(got)+len(kept) > 0 {
 		t.Errorf("without a session: got %v, and %v is saved", got, kept)
 	}
 }

@@ -136,10 +136,13 @@ func TestSkippingChangesNoDecision(t *testing.T) {
 				view.Overrides = map[string]decide.Overrides{"web": pick(r, decide.Overrides{}, onHold, drains("b"))}
 			}
 
-			view.Silent = map[netip.AddrPort]bool{}
-			for _, addr := range oracle.Status("db").Dial {
-				view.Silent[addr] = r.IntN(8) > 0
+			var silent []netip.AddrPort
+			for _, p := range oracle.Status("db").Probes {
+				if r.IntN(8) > 0 {
+					silent = append(silent, p.Addr)
+				}
 			}
+			view.Port = silentPorts(silent...)
 
 			oracle.SkipNothing()
 			want, wantAgain := oracle.Step(now, view, false)

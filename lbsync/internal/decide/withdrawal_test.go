@@ -1,6 +1,7 @@
 package decide_test
 
 import (
+	"net/netip"
 	"strings"
 	"testing"
 	"time"
@@ -194,22 +195,26 @@ func TestWhenAWithdrawalTakesEffect(t *testing.T) {
 // nginx reports no health, so gossip-lbsync connects to the held servers itself.
 func TestUnreachableServersAreNotHeld(t *testing.T) {
 	t.Parallel()
-	unreachable := func(v *decide.View) { v.Unreachable = map[string][]string{"web": {"a"}} }
+	unreachable := func(v *decide.View) { v.Port = silentPorts(portOf("a")) }
+	nginx := []setting{behindNginx}
 	runScenarios(t, map[string]scenario{
-		"the last server": {before: "a", moments: []moment{
+		"the last server": {with: nginx, before: "a", moments: []moment{
 			{members: "a=failed", want: "a", held: "a:min_servers"},
 			{at: 3600 * sec, members: "a=failed", want: "a", held: "a:min_servers"},
 			{at: 3600 * sec, members: "a=failed", edit: unreachable, want: ""},
 			{at: 3601 * sec, members: "a=failed", want: ""},
 		}},
-		"but not if the list of members may be wrong": {before: "a", moments: []moment{
-			{members: "a=failed", distrust: true, edit: unreachable, want: "a", held: "a:view"},
+		"but not if the list of members may be wrong": {with: nginx, before: "a", moments: []moment{
+			{members: "a=failed", want: "a", held: "a:min_servers"},
+			{at: 10 * sec, members: "a=failed", distrust: true, edit: unreachable, want: "a", held: "a:view"},
 		}},
-		"nor if HAProxy reaches it": {before: "a", moments: []moment{
-			{members: "a=failed", up: "a+", edit: unreachable, want: "a", held: "a:min_servers"},
+		"nor if HAProxy reaches it": {with: nginx, before: "a", moments: []moment{
+			{members: "a=failed", want: "a", held: "a:min_servers"},
+			{at: 10 * sec, members: "a=failed", up: "a+", edit: unreachable, want: "a", held: "a:min_servers"},
 		}},
-		"nor if its member has returned": {before: "a", moments: []moment{
-			{members: "a", edit: unreachable, want: "a"},
+		"nor if its member has returned": {with: nginx, before: "a", moments: []moment{
+			{members: "a=failed", want: "a", held: "a:min_servers"},
+			{at: 10 * sec, members: "a", edit: unreachable, want: "a"},
 		}},
 	})
 }
@@ -218,7 +223,7 @@ func TestWhichServersAreUnchecked(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
 		members, up string
-		unreachable []string
+		unreachable []netip.AddrPort
 		want        int
 	}{
 		{"a", "", nil, 0},
@@ -227,13 +232,16 @@ func TestWhichServersAreUnchecked(t *testing.T) {
 		{"a=failed", "a+", nil, 0},
 		{"a=failed", "", nil, 1},
 		{"a=left", "", nil, 1},
-		{"a=failed", "", []string{"a", "unknown"}, 1}, // its removal is pending
+		{"a=failed", "", []netip.AddrPort{portOf("a"), portOf("x")}, 1}, // its removal is pending
 	} {
-		d := decide.New(web(lax), map[string]decide.Initial{"web": {Known: true, Last: active("a")}})
+		services := web(lax)
+		behindNginx(&services[0])
+		d := decide.New(services, map[string]decide.Initial{"web": {Known: true, Last: active("a")}})
 		view := reported(tt.members, tt.up)
-		view.Unreachable = map[string][]string{"web": tt.unreachable}
-		if st, _ := d.Step(start, view, false); len(st[0].Unchecked) != tt.want {
-			t.Errorf("%+v: got %v", tt, st[0].Unchecked)
+		view.Port = silentPorts(tt.unreachable...)
+		d.Step(start, view, false)
+		if st, _ := d.Step(start.Add(10*sec), view, false); len(st[0].Probes) != tt.want {
+			t.Errorf("%+v: got %v", tt, st[0].Probes)
 		}
 	}
 }

@@ -76,8 +76,11 @@ type Server struct {
 	ServiceTags []string          `json:"service_tags,omitempty"`
 }
 
+// AddrPort returns address and port.
+func (s Server) AddrPort() netip.AddrPort { return netip.AddrPortFrom(s.Addr, s.Port) }
+
 // HostPort returns address and port, with brackets for IPv6.
-func (s Server) HostPort() string { return netip.AddrPortFrom(s.Addr, s.Port).String() }
+func (s Server) HostPort() string { return s.AddrPort().String() }
 
 // Family returns "ipv4" or "ipv6".
 func (s Server) Family() string {

@@ -31,6 +31,6 @@ func (t targetState) overdue(s config.Service, servers []pool.Server, busy strin
 // hasAll reports whether the address of each server is in the list.
 func hasAll(list []netip.AddrPort, servers []pool.Server) bool {
 	return !slices.ContainsFunc(servers, func(s pool.Server) bool {
-		return !slices.Contains(list, netip.AddrPortFrom(s.Addr, s.Port))
+		return !slices.Contains(list, s.AddrPort())
 	})
 }

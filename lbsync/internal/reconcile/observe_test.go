@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/gossip/gossip/lbsync/internal/pool"
+	"github.com/gossip/gossip/lbsync/internal/probe"
 )
 
 func TestConnectToEach(t *testing.T) {
@@ -19,9 +20,9 @@ func TestConnectToEach(t *testing.T) {
 	defer listener.Close()
 	closed := pool.Server{Addr: netip.MustParseAddr("127.0.0.1")} // nothing listens on port 0
 	open := pool.Server{Addr: closed.Addr, Port: listener.Addr().(*net.TCPAddr).AddrPort().Port()}
-	servers := append(slices.Repeat([]pool.Server{open}, testsAtOnce), closed, open)
-	servers[testsAtOnce].Name = "b"
-	if errs := connectToEach(t.Context(), servers); len(errs) != 1 || !strings.HasPrefix(errs[0].Error(), "b: ") {
+	servers := append(slices.Repeat([]pool.Server{open}, probe.AtOnce), closed, open)
+	servers[probe.AtOnce].Name = "b"
+	if errs := connectToEach(t.Context(), probe.New(probe.Dial), servers); len(errs) != 1 || !strings.HasPrefix(errs[0].Error(), "b: ") {
 		t.Errorf("got %v, want one error for b", errs)
 	}
 }

@@ -3,6 +3,7 @@ package reconcile
 import (
 	"context"
 	"maps"
+	"net/netip"
 	"slices"
 	"time"
 
@@ -15,22 +16,10 @@ import (
 // a server must accept connections after an update only if it did before.
 
 const (
-	dialPause = 100 * time.Millisecond
+	reachInterval = 100 * time.Millisecond
 	// acceptedLife is how long a connection before an update counts. It covers a rollback and a repeated job.
 	acceptedLife = time.Hour
 )
-
-// dial is the latest attempt of a question to connect to a server.
-type dial struct {
-	running bool
-	ended   time.Time // zero before the first result
-	err     error
-}
-
-// retryDue reports whether the last attempt has failed, and the pause after it is over.
-func (d *dial) retryDue() bool {
-	return d.err != nil && !d.running && time.Since(d.ended) > dialPause
-}
 
 // unchecked returns the servers for which the load balancer has no health check.
 func (t targetState) unchecked(service string, servers []pool.Server) []pool.Server {
@@ -52,49 +41,42 @@ func (l *Loop) testConnections(open *question, service string, servers []pool.Se
 			continue
 		}
 		key := [2]string{service, s.Name}
-		d := open.dials[key]
-
-		// Before the update, connect once, and do not wait for the result.
-		if !serving {
-			if d == nil {
-				l.dial(open, key, s.HostPort())
-			}
-			continue
-		}
-
-		// After the update, wait only for a server that has accepted a connection before.
-		if l.accepted[key].IsZero() {
-			continue
-		}
-		if d == nil || d.retryDue() {
-			d = l.dial(open, key, s.HostPort())
-		}
-		switch {
-		case d.ended.IsZero():
-			v.add(verdict{waits: s.Name + " has not accepted a connection yet"})
-		case d.err != nil:
-			v.add(verdict{waits: s.Name + " no longer accepts connections: " + d.err.Error()})
+		if serving {
+			v.add(l.acceptsAgain(open, key, s))
+		} else if !open.probed[key] {
+			open.probed[key] = true
+			go l.noteAccepting(key, s.AddrPort())
 		}
 	}
 	return v
 }
 
-// dial starts an attempt to connect to addr. The result of the previous attempt stays until this
-// one has ended. The caller holds mu.
-func (l *Loop) dial(open *question, key [2]string, addr string) *dial {
-	if open.dials[key] == nil {
-		open.dials[key] = &dial{}
-	}
-	d := open.dials[key]
-	d.running = true
-	go func() {
-		err := probePort(context.Background(), addr)
+// noteAccepting connects to a server once, and records a success. The update does not wait for it.
+func (l *Loop) noteAccepting(key [2]string, addr netip.AddrPort) {
+	if port := l.prober.Await(context.Background(), addr, reachInterval); port.Accepted() {
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		*d = dial{ended: time.Now(), err: err}
-		if err == nil {
-			l.accepted[key] = d.ended
-		}
-	}()
-	return d
+		l.accepted[key] = port.Began
+	}
+}
+
+// acceptsAgain returns the verdict on a server after its update. It waits only for a server that has
+// accepted a connection before, and counts only attempts since the question. The caller holds mu.
+func (l *Loop) acceptsAgain(open *question, key [2]string, s pool.Server) verdict {
+	if last := l.accepted[key]; last.IsZero() || !last.Before(open.first) {
+		return verdict{}
+	}
+
+	port := l.prober.Last(s.AddrPort())
+	current := !port.Began.Before(open.first)
+	if current && port.Accepted() {
+		l.accepted[key] = port.Began
+		return verdict{}
+	}
+
+	l.prober.Probe(s.AddrPort(), reachInterval, nil) // the agent repeats its question
+	if current {
+		return verdict{waits: s.Name + " no longer accepts connections: " + port.Err.Error()}
+	}
+	return verdict{waits: s.Name + " has not accepted a connection yet"}
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/lbsync/internal/pool"
+	"github.com/gossip/gossip/lbsync/internal/probe"
 )
 
 // It is not parallel: a process that another test starts can keep the closed listener open for a moment.
@@ -17,7 +18,7 @@ func TestServerMustAcceptConnectionsAsBefore(t *testing.T) {
 		t.Fatal(err)
 	}
 	addr := netip.MustParseAddrPort(listener.Addr().String())
-	l := &Loop{questions: map[uint64]*question{}, accepted: map[[2]string]time.Time{}}
+	l := &Loop{questions: map[uint64]*question{}, accepted: map[[2]string]time.Time{}, prober: probe.New(probe.Dial)}
 	await := func(id uint64, server string, serving bool, done func(verdict) bool) {
 		t.Helper()
 		for until := time.Now().Add(time.Minute); ; time.Sleep(time.Millisecond) {

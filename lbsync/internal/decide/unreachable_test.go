@@ -1,12 +1,16 @@
-package reconcile
+package decide_test
 
 import (
+	"net/netip"
 	"os"
+	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/gossip/gossip/agent/x/errno"
+	"github.com/gossip/gossip/lbsync/internal/config"
+	"github.com/gossip/gossip/lbsync/internal/decide"
+	"github.com/gossip/gossip/lbsync/internal/probe"
 )
 
 func TestWhenAHeldServerIsUnreachable(t *testing.T) {
@@ -30,14 +34,35 @@ func TestWhenAHeldServerIsUnreachable(t *testing.T) {
 		"a long partition":               {strings.Repeat("s", 18), true, true},
 		"another host takes its address": {"sss" + strings.Repeat(".", 15), true, true},
 	} {
-		var h heldDials
-		at := time.Unix(1, 0)
+		var attempts []error
 		for _, result := range tt.dials {
-			at = at.Add(heldDialInterval)
-			h = h.after(at, results[result])
+			attempts = append(attempts, results[result])
 		}
-		if got := h.unreachable(at, tt.isolated); got != tt.want {
+		if got := decide.IsUnreachable(attempts, tt.isolated); got != tt.want {
 			t.Errorf("%s: got %t", name, got)
 		}
 	}
+}
+
+// silentPorts returns a View.Port in which these addresses have not answered for some attempts.
+func silentPorts(list ...netip.AddrPort) func(netip.AddrPort) probe.Result {
+	return func(addr netip.AddrPort) probe.Result {
+		if !slices.Contains(list, addr) {
+			return probe.Result{}
+		}
+		return probe.Result{Ended: start, Err: os.ErrDeadlineExceeded, Failures: 3}
+	}
+}
+
+func behindNginx(s *config.Service) { s.HTTPUpstream = true }
+
+// Other tests of the port may have failed just before the hold, as during a partition that has ended.
+func TestEarlierFailuresDoNotShortenAHold(t *testing.T) {
+	t.Parallel()
+	silent := func(v *decide.View) { v.Port = silentPorts(portOf("a")) }
+	scenario{with: []setting{behindNginx}, before: "a", moments: []moment{
+		{members: "a=failed", edit: silent, want: "a", held: "a:min_servers"},
+		{at: 3 * sec, members: "a=failed", edit: silent, want: "a", held: "a:min_servers"},
+		{at: 4 * sec, members: "a=failed", edit: silent, want: ""},
+	}}.run(t)
 }

@@ -1,4 +1,4 @@
-package reconcile
+package probe
 
 import (
 	"net"
@@ -37,7 +37,7 @@ func TestServerDoesNotSeeProbes(t *testing.T) {
 
 	const probes = 20
 	for range probes {
-		if err := probePort(t.Context(), listener.Addr().String()); err != nil {
+		if err := Dial(t.Context(), listener.Addr().(*net.TCPAddr).AddrPort()); err != nil {
 			t.Fatal(err)
 		}
 	}
