@@ -120,6 +120,14 @@ type PartialReader interface {
 	ReadPart(context.Context, Part) (Actual, error)
 }
 
+// Bypasser is implemented by adapters that can keep new clients away from a server for a moment.
+type Bypasser interface {
+	// Bypassable returns the services for which that harms no client if it turns out to be a mistake.
+	// So the change must be quick to undo, and must move no client that belongs to one server. Only
+	// these services have pool.Service.Bypassed in the pools. Do not modify the result.
+	Bypassable() map[string]bool
+}
+
 // Reconfigurer is implemented by adapters that depend on the routes of their target.
 type Reconfigurer interface {
 	// SetConfig replaces the target by one that differs only in what config.Config.Expand adds.

@@ -141,7 +141,7 @@ func TestFull(t *testing.T) {
 			{Name: "db", Spec: desired.Spec{Name: "db", Published: "db", Filter: desired.Filter{Tags: []string{"v2"}}},
 				Wait:  config.Wait{Add: 300 * time.Millisecond, Leave: 50 * time.Millisecond, Fail: time.Second, Max: 5 * time.Second},
 				Guard: config.Guard{MinServers: 1, ObeyDrains: true, MaxRemoval: 0.5, Window: time.Minute, FailedGrace: 10 * time.Second},
-				Drain: config.Drain{Timeout: 30 * time.Second}, HTTPUpstream: true, Bypass: true, BypassReloads: true},
+				Drain: config.Drain{Timeout: 30 * time.Second}, HTTPUpstream: true},
 		},
 		Targets: []config.Target{
 			{Kind: "haproxy", Name: "edge", Services: []string{"web"},

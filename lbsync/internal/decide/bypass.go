@@ -24,6 +24,17 @@ import (
 // their accept queues are full or the link is slow, and "balance random(2)" favours a host that
 // fails fast.
 
+// BypassMeans is how the load balancers can bypass a server of a service. If they differ, the highest
+// value counts.
+type BypassMeans int
+
+// Values of BypassMeans.
+const (
+	NoBypass BypassMeans = iota
+	BypassAtRuntime
+	BypassByReload
+)
+
 // testedPeers is the number of other servers in a PortTest. One of them may have failed, too.
 const testedPeers = 2
 
@@ -46,7 +57,7 @@ func (v View) suspects(member string) bool {
 
 // hasSuspect reports whether the member of a server that could be bypassed is suspected.
 func (s *service) hasSuspect(view View) bool {
-	if !s.cfg.Bypass || len(view.Suspects) == 0 {
+	if view.Bypass[s.cfg.Name] == NoBypass || len(view.Suspects) == 0 {
 		return false
 	}
 	for _, i := range s.instances {
@@ -61,7 +72,7 @@ func (s *service) hasSuspect(view View) bool {
 // not require a trusted list of members, because the test of the port is the evidence.
 func (s *service) mayBypass(view View) bool {
 	hasPrimary := s.roles.Primary.Name != "" || len(s.roles.Former) > 0
-	return s.cfg.Bypass && !hasPrimary && view.Overrides[s.cfg.Name].Hold == ""
+	return view.Bypass[s.cfg.Name] != NoBypass && !hasPrimary && view.Overrides[s.cfg.Name].Hold == ""
 }
 
 // priorityGroup has the servers of one level that matter for a bypass.
@@ -83,6 +94,7 @@ func (s *service) followSuspects(view View, want desired.Result) (tests []PortTe
 		return nil
 	}
 
+	reloads := view.Bypass[s.cfg.Name] == BypassByReload
 	for _, group := range s.priorityGroups(view, want, earlier) {
 		s.suspected = append(s.suspected, group.suspected...)
 		// Each remaining server gets at most twice its share.
@@ -91,7 +103,7 @@ func (s *service) followSuspects(view View, want desired.Result) (tests []PortTe
 		}
 		for _, name := range group.suspected {
 			addr := s.instances[name].Server.AddrPort()
-			tests = append(tests, PortTest{Addr: addr, Peers: group.peers, Reloads: s.cfg.BypassReloads})
+			tests = append(tests, PortTest{Addr: addr, Peers: group.peers, Reloads: reloads})
 		}
 	}
 

@@ -9,7 +9,6 @@ import (
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/service"
-	"github.com/gossip/gossip/lbsync/internal/config"
 	"github.com/gossip/gossip/lbsync/internal/decide"
 	"github.com/gossip/gossip/lbsync/internal/instance"
 )
@@ -28,6 +27,7 @@ func portOf(member string) netip.AddrPort {
 
 func (s suspicion) view() decide.View {
 	v := decide.View{Members: members(s.members), Suspects: strings.Fields(s.suspects), Unanswered: map[netip.AddrPort]bool{}}
+	v.Bypass = map[string]decide.BypassMeans{"web": decide.BypassAtRuntime}
 	for name := range strings.FieldsSeq(s.silent) {
 		v.Unanswered[portOf(name)] = true
 	}
@@ -45,12 +45,6 @@ func changeMembers(names string, change func(*api.Member)) func(*decide.View) {
 			}
 		}
 	}
-}
-
-func bypassingService() []config.Service {
-	services := web(graceful)
-	services[0].Bypass = true
-	return services
 }
 
 func TestBypass(t *testing.T) {
@@ -110,11 +104,14 @@ func TestBypass(t *testing.T) {
 			{members: "a b c", suspects: "a", silent: "a", change: distrust, tested: "a", bypassed: "a"},
 			{members: "a b c", suspects: "a", change: distrust, tested: "a"},
 		},
+		"no load balancer can do it any more": {
+			lost, {members: "a b c", suspects: "a", silent: "a", change: func(v *decide.View) { v.Bypass = nil }},
+		},
 		"an operator holds the service": {lost, {members: "a b c", suspects: "a", silent: "a", change: func(v *decide.View) {
 			v.Overrides = map[string]decide.Overrides{"web": {Hold: "an operator holds it"}}
 		}}},
 	} {
-		d := decide.New(bypassingService(), map[string]decide.Initial{"web": {Known: true, Last: active(steps[0].members)}})
+		d := decide.New(web(graceful), map[string]decide.Initial{"web": {Known: true, Last: active(steps[0].members)}})
 		for n, step := range steps {
 			statuses, _ := d.Step(start.Add(time.Duration(n)*time.Millisecond), step.view(), true)
 			var tested []string
@@ -131,7 +128,7 @@ func TestBypass(t *testing.T) {
 
 func TestBypassChangesNoInstance(t *testing.T) {
 	t.Parallel()
-	d := decide.New(bypassingService(), map[string]decide.Initial{"web": {Known: true, Last: active("a b c d")}})
+	d := decide.New(web(graceful), map[string]decide.Initial{"web": {Known: true, Last: active("a b c d")}})
 	calm, _ := d.Step(start, suspicion{members: "a b c d"}.view(), false)
 
 	statuses, again := d.Step(start, suspicion{members: "a b c d", suspects: "a b", silent: "a"}.view(), false)
@@ -142,6 +139,11 @@ func TestBypassChangesNoInstance(t *testing.T) {
 	if peers := st.Tests[0].Peers; !slices.Equal(peers, []netip.AddrPort{portOf("c"), portOf("d")}) {
 		t.Errorf("the peers are %v", peers)
 	}
+	if why, _ := d.Why("web", "a"); !why.In {
+		t.Errorf("before a load balancer has applied it: %+v", why)
+	}
+	applied := func(v *decide.View) { v.Facts = map[string]decide.Facts{"web": {Bypassed: []string{"a"}}} }
+	d.Step(start, suspicion{members: "a b c d", suspects: "a b", silent: "a", change: applied}.view(), false)
 	if why, _ := d.Why("web", "a"); why.In || !strings.Contains(why.Rule, "do not answer") {
 		t.Errorf("why: %+v", why)
 	}
@@ -156,7 +158,7 @@ func TestBypassChangesNoInstance(t *testing.T) {
 // all writes to the old one.
 func TestPrimaryIsNotBypassed(t *testing.T) {
 	t.Parallel()
-	services := bypassingService()
+	services := web(graceful)
 	services[0].TCP = true
 	d := decide.New(services, map[string]decide.Initial{"web": {Known: true, Last: active("a b")}})
 	d.Step(start, suspicion{members: "a b+drain"}.view(), true)

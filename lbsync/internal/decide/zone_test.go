@@ -158,12 +158,13 @@ func TestOtherZonesAllowTheBypassOfTheOwnOne(t *testing.T) {
 		{"a x/1", "a", ""},
 		{"a x y", "x", "x"},
 	} {
-		d := decide.New(bypassingService(), nil)
+		d := decide.New(web(graceful), nil)
 		view := zoned(tt.members, "1")
 		d.Step(start, view, true)
 
 		silent := suspicion{suspects: tt.silent, silent: tt.silent}.view()
 		view.Suspects, view.Unanswered = silent.Suspects, silent.Unanswered
+		view.Bypass = silent.Bypass
 		d.Step(start, view, true)
 		st := d.Status("web")
 		lacksPeers := slices.ContainsFunc(st.Tests, func(test decide.PortTest) bool { return len(test.Peers) == 0 })

@@ -35,9 +35,6 @@ func (a *Adapter) renderBackends(pools adapter.Pools) []byte {
 	texts := [][]byte{[]byte("# Managed by gossip-lbsync. What is changed here by hand is lost.\n")}
 	for _, be := range a.cfg.HAProxy.Backends {
 		set := pools.Services[be.Service]
-		if len(set.Bypassed) > 0 && a.inheritsAgentCheck(be) {
-			set.Bypassed = nil
-		}
 		last, known := a.texts[be.Name]
 		if !known || be.Servers == config.ServersSlots || !set.Equal(last.set) { // slots have a history
 			set.Servers = slices.Clone(set.Servers)
@@ -47,11 +44,6 @@ func (a *Adapter) renderBackends(pools adapter.Pools) []byte {
 		texts = append(texts, last.text)
 	}
 	return slices.Concat(texts...)
-}
-
-// inheritsAgentCheck completes config.Target.CanBypass, which does not know the main file.
-func (a *Adapter) inheritsAgentCheck(be config.Backend) bool {
-	return conf.DefaultServer(backendOf(be).Inherit(a.main.defaults), strings.Fields(be.Options)...).Agent()
 }
 
 // renderBackend renders a complete backend, because HAProxy does not accept a server line without its

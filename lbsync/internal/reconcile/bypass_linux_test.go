@@ -13,6 +13,7 @@ import (
 	"github.com/gossip/gossip/agent/client"
 	"github.com/gossip/gossip/lbsync/internal/haproxy/cli"
 	"github.com/gossip/gossip/lbsync/internal/lbtest"
+	"github.com/gossip/gossip/lbsync/internal/pool"
 )
 
 // silentPort returns a listener whose queue is full, so that it answers no packet until it accepts.
@@ -85,9 +86,12 @@ service "web" {
 
 	src.set(func(v *client.View) { v.Suspects = []string{"a"} })
 	await("the bypass", "weight=100 backup; # a")
-	if server := loop.Status().Services[0].Servers[0]; !server.Bypassed {
-		t.Errorf("the status has %+v", server)
-	}
+	lbtest.Eventually(t, func() error {
+		if server := loop.Status().Services[0].Servers[0]; !server.Bypassed {
+			return fmt.Errorf("the status has %+v", server)
+		}
+		return nil
+	})
 	if text := read("hashed"); !strings.Contains(text, "weight=100; # a") {
 		t.Errorf("the upstream with a hash is\n%s", text)
 	}
@@ -134,5 +138,34 @@ func TestStopEndsTheBypass(t *testing.T) {
 	})
 	if got := weight(); got != 100 {
 		t.Errorf("after the stop, the weight is %d", got)
+	}
+}
+
+// Programs on the servers set their weights, so HAProxy gets no bypass.
+func TestNoBypassIsReportedWithAnInheritedAgentCheck(t *testing.T) {
+	t.Parallel()
+	peer := lbtest.Web(t, "b").Listener.Addr().String()
+	_, agentPort, _ := net.SplitHostPort(peer)
+	lb := lbtest.HAProxyWith(t, func(*lbtest.Balancer) lbtest.HAProxyLines {
+		return lbtest.HAProxyLines{Defaults: "default-server agent-check agent-inter 1h agent-port " + agentPort}
+	})
+	src := newSource()
+	cfg, loop := runLoop(t, src, lb.Dir, head+runtimeTarget)
+	src.members(member("a", silentPort(t).Addr().String(), "alive"), member("b", peer, "alive"))
+	lbtest.Eventually(t, func() error {
+		if why, _ := loop.Why("web", "b"); why.State != pool.Active {
+			return fmt.Errorf("got %+v", why)
+		}
+		return loaded(t, cfg, 2)
+	})
+
+	// A bypass would begin after 50 ms.
+	src.set(func(v *client.View) { v.Suspects = []string{"a"} })
+	tick := time.Tick(10 * time.Millisecond)
+	for range 100 {
+		<-tick
+		if server := loop.Status().Services[0].Servers[0]; server.Bypassed {
+			t.Fatalf("the status has %+v, and the file is\n%s", server, readFile(t, lb.Dest))
+		}
 	}
 }

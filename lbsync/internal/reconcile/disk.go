@@ -181,7 +181,7 @@ func (w *worker) followDuringWrites(ctx context.Context) {
 			return
 		}
 
-		res, err := update(ctx, input.pools())
+		res, err := update(ctx, input.withBypassOf(w.bypass.possible).pools())
 		gens = input.gens()
 		updated = time.Now()
 		if res.Seen {

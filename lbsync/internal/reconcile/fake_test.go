@@ -30,6 +30,7 @@ type fakeTarget struct {
 func (f *fakeTarget) ID() string                { return f.cfg.ID() }
 func (f *fakeTarget) Config() config.Target     { return f.cfg }
 func (*fakeTarget) Traits() adapter.Traits      { return adapter.Traits{Reloads: true} }
+func (*fakeTarget) Bypassable() map[string]bool { return nil }
 func (*fakeTarget) Unrecorded() (bool, error)   { return false, nil }
 func (*fakeTarget) Services() ([]string, error) { return nil, nil }
 func (*fakeTarget) Read(context.Context) (adapter.Actual, error) {

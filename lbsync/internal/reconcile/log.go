@@ -52,15 +52,6 @@ func (t *changeLog) status(log *slog.Logger, st decide.Status) {
 		})
 	}
 
-	bypassed := st.Service.Bypassed
-	t.log(st.Service.Name+" bypassed", strings.Join(bypassed, " "), func() {
-		if len(bypassed) > 0 {
-			log.Info("bypassing servers whose members and ports do not answer", "servers", words(bypassed))
-		} else {
-			log.Info("no server is bypassed any more")
-		}
-	})
-
 	var held []string
 	for _, h := range st.Held {
 		held = append(held, h.Name)

@@ -34,6 +34,9 @@ type sharedState struct {
 	combinedFor    *config.Config          // its argument
 	observedChange chan struct{}           // signals a change of targets; capacity 1
 	urgent         map[string]time.Time    // by service: until when an update waits for it
+
+	bypasses map[string]targetBypass       // by target ID
+	means    map[string]decide.BypassMeans // the result of bypassMeans; nil after a change of bypasses
 }
 
 // observed is the state of a load balancer as last read.
@@ -51,6 +54,7 @@ func newSharedState() *sharedState {
 		targets:        map[string]observed{},
 		observedChange: make(chan struct{}, 1),
 		urgent:         map[string]time.Time{},
+		bypasses:       map[string]targetBypass{},
 	}
 }
 
@@ -164,9 +168,6 @@ func (b *sharedState) inputOf(assigned *assignment, traits adapter.Traits) desir
 		if !ok {
 			o.waits = "the servers of service " + name + " are not known yet"
 		}
-		if len(e.set.Bypassed) > 0 && !assigned.target.CanBypass(name) {
-			e.set.Bypassed = nil
-		}
 		o.sets[name] = e
 	}
 	if waits := assigned.target.Waits; waits != "" {
@@ -181,7 +182,7 @@ func (l *Loop) Input(t Updater) (pools adapter.Pools, complete bool) {
 	l.shared.mu.Lock()
 	defer l.shared.mu.Unlock()
 	o := l.shared.inputOf(&assignment{target: t.Config()}, t.Traits())
-	return o.pools(), o.waits == ""
+	return o.withBypassOf(nil).pools(), o.waits == ""
 }
 
 // report stores the state of a load balancer. Without gens, the generations applied before stay
@@ -232,6 +233,7 @@ func (b *sharedState) facts(cfg *config.Config) map[string]decide.Facts {
 
 	for _, t := range cfg.Targets {
 		found, reported := b.targets[t.ID()]
+		bypassed := b.bypasses[t.ID()].applied
 		mayReportChecks := t.HAProxy != nil && t.HAProxy.Runtime.Socket != ""
 		servers := serversByService(found.actual.Servers)
 		for _, service := range t.Services {
@@ -246,6 +248,7 @@ func (b *sharedState) facts(cfg *config.Config) map[string]decide.Facts {
 				facts.Servers = make(map[string]instance.Fact, len(servers[service]))
 			}
 			facts.Gen = min(facts.Gen, found.gens[service])
+			facts.Bypassed = append(facts.Bypassed, bypassed[service]...)
 			facts.Counted = facts.Counted && found.runtime
 			facts.OldWorkers = facts.OldWorkers || (found.runtime && found.actual.OldWorkers > 0)
 			for _, srv := range servers[service] {

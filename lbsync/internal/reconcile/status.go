@@ -60,7 +60,7 @@ type InstanceStatus struct {
 	Weight  uint16     `json:"weight"`
 	Backup  bool       `json:"backup,omitempty"`
 	Site    string     `json:"site,omitempty"`
-	// Bypassed means that it gets no new clients, because its member and its port do not answer.
+	// Bypassed means that some target sends it no new clients, because its member and its port do not answer.
 	Bypassed bool `json:"bypassed,omitempty"`
 }
 
@@ -212,6 +212,7 @@ func (l *Loop) Status() Status {
 func (l *Loop) serviceStatus(name string) ServiceStatus {
 	out := ServiceStatus{Name: name, Servers: []InstanceStatus{}, Held: []desired.Reason{}, Refused: []desired.Reason{}}
 	st := l.decider.Status(name)
+	bypassed := l.shared.facts(l.cfg)[name].Bypassed
 	for _, i := range l.decider.Kept(name).Instances {
 		if i.State != instance.Out {
 			out.Servers = append(out.Servers, InstanceStatus{
@@ -223,7 +224,7 @@ func (l *Loop) serviceStatus(name string) ServiceStatus {
 				Backup:  i.Server.Backup,
 				Site:    i.Server.Site,
 
-				Bypassed: st.Service.Bypasses(i.Server.Name),
+				Bypassed: slices.Contains(bypassed, i.Server.Name),
 			})
 		}
 	}

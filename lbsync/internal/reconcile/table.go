@@ -110,5 +110,6 @@ func (w *worker) nextInput() (desiredState, <-chan struct{}) {
 		w.SetConfig(input.assigned.target)
 		w.taken = input.assigned
 	}
-	return input, changed
+	w.updateBypassable()
+	return input.withBypassOf(w.bypass.possible), changed
 }
