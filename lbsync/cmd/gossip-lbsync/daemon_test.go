@@ -146,10 +146,13 @@ target "template" "list" {
 	if r := ask("why", "web", "a"); r.code != 0 || !strings.HasPrefix(r.stdout, "a gets no traffic from service web: an operator drains it; ") {
 		t.Errorf("got %+v", r)
 	}
-	if r := ask("status"); r.code != 0 || !strings.Contains(r.stdout, "connected, 3 alive") || !strings.Contains(r.stdout, "target template/list  in sync") ||
-		!strings.Contains(r.stdout, "override drain web a until ") {
-		t.Errorf("got %+v", r)
-	}
+	lbtest.Eventually(t, func() error { // the pass that has written the file may still run
+		if r := ask("status"); r.code != 0 || !strings.Contains(r.stdout, "connected, 3 alive") ||
+			!strings.Contains(r.stdout, "target template/list  in sync") || !strings.Contains(r.stdout, "override drain web a until ") {
+			return fmt.Errorf("got %+v", r)
+		}
+		return nil
+	})
 	var state struct {
 		Running  bool `json:"running"`
 		Services []struct {

@@ -18,6 +18,8 @@ type desiredSet struct {
 	set    pool.Service
 	gen    uint64
 	caused time.Time // when the oldest change in it was seen; zero if there is none
+	// trafficGen is the last generation that has changed more than the states of servers.
+	trafficGen uint64
 }
 
 // sharedState passes the desired servers from the loop to the targets, and what the load
@@ -41,10 +43,11 @@ type sharedState struct {
 
 // observed is the state of a load balancer as last read.
 type observed struct {
-	gens    map[string]uint64 // generations of the services that the load balancer has applied
-	runtime bool              // it has a Runtime API, so it reports its sessions
-	actual  adapter.Actual
-	stale   bool // the last pass could not read the load balancer
+	gens     map[string]uint64 // generations of the services that the load balancer has applied
+	assigned *assignment       // with which it has applied them
+	runtime  bool              // it has a Runtime API, so it reports its sessions
+	actual   adapter.Actual
+	stale    bool // the last pass could not read the load balancer
 }
 
 func newSharedState() *sharedState {
@@ -61,8 +64,15 @@ func newSharedState() *sharedState {
 func (b *sharedState) setServers(name string, e desiredSet) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if old, ok := b.sets[name]; ok && old.gen == e.gen {
+	old, ok := b.sets[name]
+	if ok && old.gen == e.gen {
 		return
+	}
+
+	e.trafficGen = e.gen
+	sameLists := slices.Equal(old.set.Bypassed, e.set.Bypassed) && slices.Equal(old.set.Fenced, e.set.Fenced)
+	if ok && e.caused.IsZero() && sameLists {
+		e.trafficGen = old.trafficGen
 	}
 	b.sets[name] = e
 	b.wake()
@@ -176,6 +186,18 @@ func (b *sharedState) inputOf(assigned *assignment, traits adapter.Traits) desir
 	return o
 }
 
+// isBehind reports whether a target has yet to apply a change of its routes, its traffic or its entries.
+func (b *sharedState) isBehind(w *worker) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+
+	applied := b.targets[w.ID()]
+	assigned := w.assigned.Load()
+	lacksEntries := len(w.Traits().Entries) > 0 && applied.gens[commonKey] < b.commonGen
+	lacksServers := func(service string) bool { return applied.gens[service] < b.sets[service].trafficGen }
+	return applied.assigned != assigned || lacksEntries || slices.ContainsFunc(assigned.target.Services, lacksServers)
+}
+
 // Input returns what the loop knows of the input of a target, and whether that input is complete.
 // The target may belong to another configuration.
 func (l *Loop) Input(t Updater) (pools adapter.Pools, complete bool) {
@@ -192,6 +214,7 @@ func (b *sharedState) report(id string, found observed) {
 	defer b.mu.Unlock()
 	if found.gens == nil {
 		found.gens = b.targets[id].gens
+		found.assigned = b.targets[id].assigned
 	}
 	b.targets[id] = found
 	b.combined = nil

@@ -189,16 +189,20 @@ func (l *Loop) Status() Status {
 	}
 	out.Routes = l.routeStatus()
 
-	// No target is shown as in sync while the state cannot be saved, or the agent is isolated.
 	saveErr := l.saver.fault()
 	for _, w := range l.workers {
 		t := w.snapshot()
-		if t.State == InSync && saveErr != nil {
+		switch {
+		case t.State != InSync:
+			// Only that state can be contradicted by what has happened since the last pass.
+		case saveErr != nil:
 			t.State = IOErr
 			t.Since = time.Time{}
 			t.Error = saveErr.Error()
-		}
-		if t.State == InSync && out.Agent.Isolated != "" {
+		case l.shared.isBehind(w):
+			t.State = Updating
+			t.Since = time.Time{}
+		case out.Agent.Isolated != "":
 			t.State = Isolated
 			t.Since = time.Time{}
 		}
