@@ -287,9 +287,7 @@ func (l *Loop) applyAll(
 // readBalancers reads the health of servers from the load balancers, because removals depend on it.
 func (l *Loop) readBalancers(ctx context.Context) {
 	for _, w := range l.workers {
-		if actual, err := w.Read(ctx); err == nil {
-			l.shared.report(w.ID(), observed{runtime: w.Traits().Runtime, actual: actual})
-		}
+		w.reportRunning(ctx)
 	}
 }
 

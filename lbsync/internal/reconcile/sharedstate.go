@@ -2,6 +2,7 @@ package reconcile
 
 import (
 	"math"
+	"net/netip"
 	"slices"
 	"sync"
 	"time"
@@ -311,6 +312,12 @@ func serversByService(servers []adapter.ActualServer) map[string][]adapter.Actua
 
 // merge adds the report of one load balancer about a server.
 func merge(f instance.Fact, srv adapter.ActualServer) instance.Fact {
+	if addr := netip.AddrPortFrom(srv.Addr, srv.Port); !f.Present {
+		f.Addr = addr
+	} else if f.Addr != addr {
+		f.Addr = netip.AddrPort{}
+	}
+
 	disabledInAllOthers := f.Disabled || !f.Present
 	f.Disabled = disabledInAllOthers && (srv.Out || srv.Draining)
 	f.Present = true
