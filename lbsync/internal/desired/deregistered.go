@@ -29,7 +29,7 @@ func (x *Index) Deregistered(spec Spec, srv pool.Server) bool {
 	if err != nil {
 		return false
 	}
-	selected, _ := offers(spec, m) // it also has the instance of a member that only its tags select
+	selected, _ := offers(spec.WithCache(x.tags), m) // it also has the instance of a member that only its tags select
 
 	// The name alone is no proof: a tag such as role=web gives a server of the same name, without a port.
 	return !slices.ContainsFunc(slices.Concat(all, selected), func(i service.Instance) bool {

@@ -23,7 +23,6 @@ import (
 	"github.com/gossip/gossip/dnsserver/zone"
 	"github.com/gossip/gossip/lbsync/internal/instance"
 	"github.com/gossip/gossip/lbsync/internal/pool"
-	"github.com/gossip/gossip/lbsync/internal/route"
 )
 
 // Match is a condition on a tag: its value must be Exact, or match Pattern completely if that is
@@ -66,6 +65,7 @@ type Spec struct {
 	// With Domains, only instances that claim Route within them are selected: none if it is empty.
 	Domains []string
 	Route   string
+	cache   TagCache // may be nil
 
 	// AddressTag is a tag with the address. Without it, the address of the member is used.
 	AddressTag string `hcl:"address_tag"`
@@ -223,6 +223,7 @@ func Evaluate(spec Spec, members []api.Member) Result {
 func (x *Index) evaluate(spec Spec, candidates []*api.Member) Result {
 	res := Result{Members: x.absence, Alive: x.alive, Unfit: map[string]instance.Ask{}}
 	usedNames := map[string]bool{}
+	spec = spec.WithCache(x.tags)
 	for _, candidate := range candidates {
 		m := *candidate
 
@@ -397,7 +398,7 @@ func offers(spec Spec, m api.Member) ([]service.Instance, error) {
 
 // lacksRoute reports whether the service is for a route that an instance does not claim.
 func (spec Spec) lacksRoute(i service.Instance) bool {
-	return len(spec.Domains) > 0 && !route.Has(i.Tags, spec.Domains, spec.Route)
+	return len(spec.Domains) > 0 && !spec.claimedBy(i.Tags)
 }
 
 // published returns the instances that the member publishes under the name of the service.

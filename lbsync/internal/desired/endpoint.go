@@ -69,7 +69,11 @@ func endpoint(spec Spec, m api.Member, i service.Instance) (s Server, err error)
 	s.decision.Candidate = service.Candidate{Node: m.Node(), Instance: i}
 	s.Tags = safeTags(m.Tags)
 	s.Meta = safeTags(i.Meta)
-	s.ServiceTags = slices.DeleteFunc(slices.Clone(i.Tags), func(tag string) bool { return !safeText(tag) })
+	// Only templates read these tags, and a target with routes has none. Each claim would copy and save
+	// the tags of all other claims of the instance.
+	if spec.Route == "" {
+		s.ServiceTags = slices.DeleteFunc(slices.Clone(i.Tags), func(tag string) bool { return !safeText(tag) })
+	}
 	return s, nil
 }
 

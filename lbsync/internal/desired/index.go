@@ -19,6 +19,7 @@ type Index struct {
 	alive    int
 	variants map[string][]string            // see caseVariants
 	owners   map[netip.AddrPort]*api.Member // live members by gossip address; built on first use
+	tags     TagCache
 }
 
 // NewIndex returns the index of members in any order. They must not be modified afterwards.
@@ -28,6 +29,7 @@ func NewIndex(members []api.Member) *Index {
 		members:  members,
 		absence:  make(map[string]instance.Ask, len(members)),
 		variants: caseVariants(members),
+		tags:     TagCache{},
 	}
 	for i := range members {
 		m := &members[i]
@@ -153,14 +155,42 @@ func (x *Index) Update(members []api.Member) (*Index, Changes) {
 		if !sameInRoster(before, after) {
 			return NewIndex(members), Changes{roster: true}
 		}
-		changes.members.add(before)
-		changes.members.add(after)
+		changes.add(before, after)
 	}
 
 	if len(changes.members.all) == 0 {
 		return x, changes
 	}
 	return NewIndex(members), changes
+}
+
+// add records a change of a member. If only some of its instances differ, that affects only their
+// services: a host can have hundreds of routes.
+func (c *Changes) add(before, after *api.Member) {
+	withOldInstances := *after
+	withOldInstances.Registered = before.Registered
+	if !before.Equal(&withOldInstances) {
+		c.members.add(before)
+		c.members.add(after)
+		return
+	}
+
+	c.members.all = append(c.members.all, after)
+	gone := make(map[string]*service.Instance, len(before.Registered))
+	for n := range before.Registered {
+		gone[before.Registered[n].ID] = &before.Registered[n]
+	}
+	for n := range after.Registered {
+		i := &after.Registered[n]
+		if old := gone[i.ID]; old != nil && old.Equal(*i) {
+			delete(gone, i.ID)
+		} else {
+			c.members.addFor(i.Name, after)
+		}
+	}
+	for _, old := range gone {
+		c.members.addFor(old.Name, before)
+	}
 }
 
 func sameInRoster(a, b *api.Member) bool {

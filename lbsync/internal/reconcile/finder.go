@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"slices"
 	"sync"
 	"time"
 
@@ -224,10 +223,12 @@ func (f *Finder) report(findings Findings) {
 	table := f.table
 	f.mu.Unlock()
 
-	known := earlier.problems(table)
+	known := map[string]bool{}
+	for _, p := range earlier.problems(table) {
+		known[p.Text] = true
+	}
 	for _, p := range findings.problems(table) {
-		isNew := !slices.ContainsFunc(known, func(k api.BalancerProblem) bool { return k.Text == p.Text })
-		if isNew && p.Code != codeRouteWaits { // the loop logs a distrust
+		if !known[p.Text] && p.Code != codeRouteWaits { // the loop logs a distrust
 			f.log.Warn(p.Text, "remedy", p.Remedy)
 		}
 	}

@@ -77,6 +77,9 @@ func runLoop(t testing.TB, src reconcile.Source, dir, text string) (*config.Conf
 	t.Helper()
 	path := lbtest.Write(t, dir, "lbsync.hcl", text)
 	cfg, err := config.Load(path)
+	if err == nil {
+		cfg, err = record.Expand(cfg)
+	}
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -92,8 +95,14 @@ func runLoop(t testing.TB, src reconcile.Source, dir, text string) (*config.Conf
 		}
 		targets = append(targets, apply.New(tc, driver, store))
 	}
-	loop, err := reconcile.New(reconcile.Options{Config: cfg, Source: src, Store: store, Targets: targets,
-		Log: slog.New(slog.NewTextHandler(t.Output(), nil))})
+	o := reconcile.Options{Config: cfg, Source: src, Store: store, Targets: targets}
+	if _, measures := t.(*testing.B); !measures { // a log would split the line of the result
+		o.Log = slog.New(slog.NewTextHandler(t.Output(), nil))
+	}
+	if cfg.Rules().Any() {
+		o.Finder = reconcile.NewFinder(cfg, src, store, o.Log)
+	}
+	loop, err := reconcile.New(o)
 	if err != nil {
 		t.Fatal(err)
 	}

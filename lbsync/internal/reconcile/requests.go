@@ -75,6 +75,7 @@ func (l *Loop) requestProblems(w *worker, s config.Service) (list []api.Balancer
 // counters. The caller holds mu.
 func (l *Loop) rates(service string, now time.Time) api.BalancerAnswer {
 	var list []api.InstanceRequests
+	tags := desired.TagCache{}
 	for s, w := range l.targetsOf(service) {
 		r := w.recent[s.Name]
 		if r == nil || w.sample.err != nil {
@@ -86,7 +87,7 @@ func (l *Loop) rates(service string, now time.Time) api.BalancerAnswer {
 			if m.Site != "" {
 				continue // a member of another site
 			}
-			for server, id := range desired.InstanceIDs(s.Spec, m) {
+			for server, id := range desired.InstanceIDs(s.Spec.WithCache(tags), m) {
 				// A server can lack counters for two reasons. If every backend of the service
 				// reports counters, the server is in no backend, so its rate is 0. Otherwise it may
 				// be in a backend without counters, so its rate is unknown, and it is left out.

@@ -151,7 +151,8 @@ func (s *survey) addService(name string) {
 
 // addClaims adds the route tags of one instance.
 func (s *survey) addClaims(name string, tags []Tag, live bool) {
-	for n, tag := range tags {
+	seen := map[string]bool{} // routes
+	for _, tag := range tags {
 		if !namePattern.MatchString(name) {
 			tag.Refusal = nameRule
 		}
@@ -162,9 +163,10 @@ func (s *survey) addClaims(name string, tags []Tag, live bool) {
 			}
 			continue
 		}
-		if slices.ContainsFunc(tags[:n], func(earlier Tag) bool { return earlier.Route == tag.Route }) {
+		if seen[tag.Route] {
 			continue
 		}
+		seen[tag.Route] = true
 
 		key := pair{name, tag.Route}
 		c := s.claims[key]

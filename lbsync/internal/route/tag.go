@@ -109,7 +109,13 @@ func Tags(tags, domains []string) (list []Tag) {
 	return list
 }
 
-// Has reports whether an instance with these tags claims a route.
-func Has(tags, domains []string, route string) bool {
-	return route != "" && slices.ContainsFunc(Tags(tags, domains), func(t Tag) bool { return t.Route == route })
+// Claimed returns the routes that an instance with these tags claims.
+func Claimed(tags, domains []string) map[string]bool {
+	routes := map[string]bool{}
+	for _, tag := range Tags(tags, domains) {
+		if tag.Refusal == "" {
+			routes[tag.Route] = true
+		}
+	}
+	return routes
 }

@@ -117,7 +117,7 @@ var sections = []section{
 	},
 	{name: "balancers", tests: []test{{"haproxy", testBalancer("HAProxy")}, {"nginx", testBalancer("nginx")}}},
 	{name: "sync", tests: []test{{"external", (*bench).testSync}}},
-	{name: "routes", tests: []test{{"proxies", (*bench).testRoutes}}},
+	{name: "routes", tests: []test{{"proxies", (*bench).testRoutes}, {"beside", (*bench).testBesideRoutes}}},
 	{
 		name: "versions",
 		long: true,

@@ -50,6 +50,30 @@ func (b *bench) testRoutes() error {
 	return errors.Join(errs...)
 }
 
+// testBesideRoutes measures how routes add to the cost of a change of another service.
+func (b *bench) testBesideRoutes() error {
+	if b.installed("haproxy", "-v") == "" {
+		return nil
+	}
+	results, err := b.goBench("./lbsync/internal/reconcile", "ChangeBesideRoutes", fmt.Sprint("-count=", b.set.trials))
+
+	const few, many = 50, 500
+	for _, kind := range []struct{ benchmark, title string }{{"services", "routes"}, {"tags", "routes of one service"}} {
+		row := func(n int) goRow {
+			return goRow{
+				what:      fmt.Sprintf("%d %s: from a change of another service until HAProxy has it", n, kind.title),
+				unit:      "ms",
+				benchmark: fmt.Sprintf("ChangeBesideRoutes/%s=%d", kind.benchmark, n),
+				metric:    "ms-applied-p50",
+			}
+		}
+		err = errors.Join(err,
+			b.putGo(gossip, row(few), noTarget, results),
+			b.putGo(gossip, row(many), relative(2, gossip).inRow(row(few).what), results))
+	}
+	return err
+}
+
 // measureRoutes adds the column of one proxy.
 func (b *bench) measureRoutes(start func(*cluster) (*routeProxy, error)) error {
 	c, err := b.start(b.gossip(agentKind{http: true}), 1+routeHosts)
