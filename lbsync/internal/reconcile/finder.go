@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"sync"
 	"time"
 
@@ -43,7 +44,9 @@ type Finder struct {
 	store  *record.Store
 	log    *slog.Logger
 
-	saved bool // this finder has saved table
+	saved   bool          // this finder has saved table
+	waiting route.Waiting // as of the last search
+	once    bool          // it makes only one search
 
 	mu       sync.Mutex
 	table    route.Table
@@ -106,6 +109,9 @@ func (f *Finder) Run(ctx context.Context, loop *Loop) {
 			findings = f.search(ctx, view.Members, entries.Entries, Apply)
 		}
 		f.report(findings)
+		if findings.Waits != "" {
+			f.waiting = nil // an unreliable view does not show that a claim has stayed live
+		}
 
 		pause := min(max(findPause, 9*time.Since(start)), tableInterval)
 		if table := f.Table(); !table.Equal(before) {
@@ -116,7 +122,7 @@ func (f *Finder) Run(ctx context.Context, loop *Loop) {
 		var retry <-chan time.Time
 		if !until.IsZero() {
 			retry = time.After(time.Until(until))
-		} else if findings.Waits != "" || findings.Err != nil || len(findings.Unwritten) > 0 {
+		} else if findings.Waits != "" || findings.Err != nil || len(findings.Unwritten) > 0 || len(f.waiting) > 0 {
 			retry = time.After(findRetry)
 		}
 		select {
@@ -136,6 +142,7 @@ func (f *Finder) Run(ctx context.Context, loop *Loop) {
 
 // Once makes one search, for a single pass in that mode. loop has the configuration from before.
 func (f *Finder) Once(ctx context.Context, loop *Loop, mode Mode, progress func(string)) error {
+	f.once = true
 	settle := f.agent.Settle
 	if mode == Preview {
 		settle = 0
@@ -170,11 +177,9 @@ func (f *Finder) search(ctx context.Context, members []api.Member, entries []api
 	last := f.Table()
 	next, list := last.Find(f.rules, members, entries)
 
-	free := map[string]string{}
-	for _, finding := range list {
-		if finding.Kind == route.Free {
-			free[finding.Route] = finding.Services[0]
-		}
+	free, waiting, err := f.freeRoutes(ctx, list)
+	if err != nil {
+		return Findings{Err: unreadOwners(err)}
 	}
 	if len(free) > 0 && mode != Preview {
 		out.Unwritten = source.CreateOwners(ctx, f.agent, free)
@@ -182,7 +187,7 @@ func (f *Finder) search(ctx context.Context, members []api.Member, entries []api
 
 	// The entries arrive on their own connection, so they can be older than the trusted view. The
 	// requests of a route that seemed to be retired would reach another service.
-	if len(f.rules.Domains) > 0 && (len(free) > 0 || next.Retires(last) || last.Lost) {
+	if len(f.rules.Domains) > 0 && (len(free)+len(waiting) > 0 || next.Retires(last) || last.Lost) {
 		current, err := source.ReadOwners(ctx, f.agent)
 		if err != nil {
 			return Findings{Err: unreadOwners(err)}
@@ -190,7 +195,8 @@ func (f *Finder) search(ctx context.Context, members []api.Member, entries []api
 		if mode == Preview {
 			current = withOwners(current, free)
 		}
-		next, list = last.Find(f.rules, members, current)
+		// An entry that only current lacks stays for now. The next search judges its deletion.
+		next, list = last.Find(f.rules, members, withOwners(slices.Concat(entries, current), waiting))
 	}
 	out.List = list
 
@@ -205,6 +211,28 @@ func (f *Finder) search(ctx context.Context, members []api.Member, entries []api
 	defer f.mu.Unlock()
 	f.table = next
 	return out
+}
+
+// freeRoutes returns the owners of the routes without an entry: those whose entries are due, and those
+// that wait after a deletion.
+func (f *Finder) freeRoutes(ctx context.Context, list []route.Finding) (due, waiting map[string]string, err error) {
+	free := slices.DeleteFunc(slices.Clone(list), func(finding route.Finding) bool { return finding.Kind != route.Free })
+	var deleted map[string]time.Time
+	if len(free) > 0 {
+		if deleted, err = source.ReadDeletions(ctx, f.agent); err != nil {
+			return nil, nil, err
+		}
+	}
+
+	now := time.Now()
+	f.waiting = f.waiting.Next(free, deleted, func(deletion time.Time) time.Time {
+		if f.once {
+			return deletion // a single search cannot watch a claim, and would never write its entry
+		}
+		return now
+	})
+	due, waiting = f.waiting.Split(now, free)
+	return due, waiting, nil
 }
 
 // withOwners returns the entries as they would be after CreateOwners.

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/service"
@@ -57,6 +58,8 @@ type Finding struct {
 	Services []string // sorted
 	Text     string   // not validated
 	Reason   string   // a clause
+	// Since is for Free: the claim has existed since then, or longer. It is zero if that is unknown.
+	Since time.Time
 }
 
 // pair identifies a claim.
@@ -69,8 +72,9 @@ func (p pair) compare(o pair) int {
 // claimants are the instances that have a claim.
 type claimants struct {
 	count int
-	live  bool     // one of them is on a live member
-	tags  []string // their spellings of the route
+	live  bool      // one of them is on a live member
+	since time.Time // the earliest service.Instance.Since of these live ones
+	tags  []string  // their spellings of the route
 }
 
 // survey is what the members have registered.
@@ -134,7 +138,7 @@ func (s *survey) addMember(r Rules, m *api.Member) {
 		name := s.spellings.of(i.Name)
 		s.instances[name]++
 		if r.Routed.Matches(m.Node(), i) {
-			s.addClaims(name, Tags(i.Tags, r.Domains), m.Status == api.StatusAlive)
+			s.addClaims(name, Tags(i.Tags, r.Domains), m.Status == api.StatusAlive, i.Since)
 		}
 	}
 }
@@ -150,7 +154,7 @@ func (s *survey) addService(name string) {
 }
 
 // addClaims adds the route tags of one instance.
-func (s *survey) addClaims(name string, tags []Tag, live bool) {
+func (s *survey) addClaims(name string, tags []Tag, live bool, since time.Time) {
 	seen := map[string]bool{} // routes
 	for _, tag := range tags {
 		if !namePattern.MatchString(name) {
@@ -171,6 +175,9 @@ func (s *survey) addClaims(name string, tags []Tag, live bool) {
 		key := pair{name, tag.Route}
 		c := s.claims[key]
 		c.count++
+		if live && (!c.live || since.Before(c.since)) {
+			c.since = since
+		}
 		c.live = c.live || live
 		if !slices.Contains(c.tags, tag.Text) {
 			c.tags = append(c.tags, tag.Text)
@@ -316,6 +323,7 @@ func (s *survey) judgeClaims(next Table) {
 			f.Kind = Taken
 		case len(live[c.Route]) == 1:
 			f.Kind = Free
+			f.Since = s.claims[pair{c.Service, c.Route}].since
 		default:
 			f.Kind = Conflict
 			f.Services = slices.Sorted(slices.Values(live[c.Route]))

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"strings"
+	"time"
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/client"
@@ -35,6 +37,28 @@ func ReadOwners(ctx context.Context, cfg config.Source) ([]api.Entry, error) {
 		return nil, err
 	}
 	return c.KVList(ctx, route.Prefix, true)
+}
+
+// ReadDeletions returns when the entries of owners were deleted, by route. It returns none to a token
+// that may not read them: such a token cannot create an entry either.
+func ReadDeletions(ctx context.Context, cfg config.Source) (map[string]time.Time, error) {
+	c, err := client.Dial(ctx, clientConfig(cfg))
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = c.Close() }()
+
+	const stale = true // the caller has judged whether the agent can be trusted
+	list, err := c.KVDeletions(ctx, route.Prefix, stale)
+	if err != nil && !errors.Is(err, client.ErrAuth) {
+		return nil, err
+	}
+
+	deleted := make(map[string]time.Time, len(list))
+	for _, e := range list {
+		deleted[strings.TrimPrefix(e.Key, route.Prefix)] = e.Time
+	}
+	return deleted, nil
 }
 
 // CreateOwners creates an entry for each route in owners, and never changes one. It returns the
