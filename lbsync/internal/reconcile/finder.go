@@ -51,6 +51,7 @@ type Finder struct {
 	mu       sync.Mutex
 	table    route.Table
 	findings Findings
+	idle     map[string]bool // routes with a finding route.Idle in the search for table
 }
 
 // NewFinder returns a finder that continues from the table of a configuration.
@@ -210,7 +211,21 @@ func (f *Finder) search(ctx context.Context, members []api.Member, entries []api
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.table = next
+	f.idle = map[string]bool{}
+	for _, finding := range list {
+		if finding.Kind == route.Idle {
+			f.idle[finding.Route] = true
+		}
+	}
 	return out
+}
+
+// idleRoutes returns the routes whose owners have a backend, but no instance. Unlike the findings, they
+// stay while the table cannot change. Do not modify the result.
+func (f *Finder) idleRoutes() map[string]bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.idle
 }
 
 // freeRoutes returns the owners of the routes without an entry: those whose entries are due, and those

@@ -116,21 +116,61 @@ func (l *Loop) routeProblems() (list []api.BalancerProblem) {
 	return list
 }
 
-// emptyRoutes returns a fault for each route whose owner has no server. The caller holds mu.
-func (l *Loop) emptyRoutes() (list []api.BalancerProblem) {
+// maxAbandoned is how many routes without instances are reported one by one. The agent passes on only
+// 16 problems, and routes that were not retired must not hide the others.
+const maxAbandoned = 3
+
+// emptyRoutes returns the faults for the routes whose owners have no server. The caller holds mu.
+func (l *Loop) emptyRoutes() []api.BalancerProblem {
 	table := l.cfg.Table
-	var empty []string
+	idle := l.finder.idleRoutes()
+	var broken, abandoned []string // with and without instances
 	for name, owner := range table.Owners {
 		claim := route.Claim{Service: owner, Route: name}.Name()
 		if !l.decider.Has(claim) {
-			empty = append(empty, name)
-		} else if st := l.decider.Status(claim); st.Known && !st.Service.HasReady() {
-			empty = append(empty, name)
+			abandoned = append(abandoned, name)
+			continue
+		}
+
+		switch st := l.decider.Status(claim); {
+		case !st.Known || st.Service.HasReady():
+			// It works, or is not decided yet.
+		case idle[name]:
+			abandoned = append(abandoned, name)
+		default:
+			broken = append(broken, name)
 		}
 	}
 
-	slices.Sort(empty)
-	for _, name := range empty {
+	if len(abandoned) <= maxAbandoned {
+		return emptyRouteProblems(table, append(broken, abandoned...))
+	}
+	return append(emptyRouteProblems(table, broken), abandonedProblem(table, abandoned))
+}
+
+// abandonedProblem returns one fault for more than maxAbandoned routes without instances. It names the
+// first ones with their owners: without a service, the agent would show it for all services.
+func abandonedProblem(table route.Table, routes []string) api.BalancerProblem {
+	slices.Sort(routes)
+	named := routes[:maxAbandoned]
+	p := api.BalancerProblem{Level: api.LevelFault, Code: codeRouteEmpty}
+	for _, name := range named {
+		if owner := table.Owners[name]; owner != "" && !slices.Contains(p.Services, owner) {
+			p.Services = append(p.Services, owner)
+		}
+	}
+
+	p.Text = fmt.Sprintf("%d routes answer 503, because their owners have no instance with the tag: %s and others",
+		len(routes), strings.Join(named, ", "))
+	p.Remedy = fmt.Sprintf("start such instances; to retire a route, run `%s`; on the load balancer, `%s` lists all routes",
+		suggest.Command("gossip kv rm", route.Prefix+named[0]), suggest.Command("gossip-lbsync status"))
+	return p
+}
+
+// emptyRouteProblems returns a fault for each of these routes without a server.
+func emptyRouteProblems(table route.Table, routes []string) (list []api.BalancerProblem) {
+	slices.Sort(routes)
+	for _, name := range routes {
 		p := api.BalancerProblem{Level: api.LevelFault, Code: codeRouteEmpty}
 		retire := "to retire the route, run `" + suggest.Command("gossip kv rm", route.Prefix+name) + "`"
 		if owner := table.Owners[name]; owner == "" {

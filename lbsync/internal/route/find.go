@@ -49,6 +49,7 @@ const (
 	RefusedTag             // Text is a tag of the service
 	RefusedKey             // Text is the key of an entry that spells Route in another way
 	Skipped                // the name of a service cannot be used
+	Idle                   // an owner keeps its backend, although no member has its claim
 )
 
 // Finding is something that needs a write, or the attention of an operator.
@@ -215,14 +216,16 @@ func (s *survey) readOwners(r Rules, entries []api.Entry) map[string]string {
 func (s *survey) assignBackends(earlier []Claim, next *Table) {
 	room := room{left: announceRoom, services: map[string]bool{}}
 	assigned := map[pair]bool{}
+	var idle []Claim // of owners without instances
 	for _, c := range earlier {
 		key := pair{c.Service, c.Route}
-		// An owner keeps its backend without instances: their last requests and the guards need it.
-		if _, claimed := s.claims[key]; claimed || next.Owners[c.Route] == c.Service {
-			c.Tags = nil
+		c.Tags = nil
+		if _, claimed := s.claims[key]; claimed {
 			room.take(c)
 			assigned[key] = true
 			next.Claims = append(next.Claims, c)
+		} else if next.Owners[c.Route] == c.Service {
+			idle = append(idle, c)
 		}
 	}
 	for i, c := range next.Claims {
@@ -259,9 +262,23 @@ func (s *survey) assignBackends(earlier []Claim, next *Table) {
 		}
 	}
 
+	s.keepIdle(idle, &room, next)
 	slices.SortFunc(next.Claims, func(a, b Claim) int {
 		return pair{a.Service, a.Route}.compare(pair{b.Service, b.Route})
 	})
+}
+
+// keepIdle lets owners without instances keep their backends, which their last requests and the guards
+// need. But such owners pile up if each branch gets a route, so the oldest ones yield to all other
+// claims. Their routes still answer 503, through the empty backend.
+func (s *survey) keepIdle(idle []Claim, room *room, next *Table) {
+	slices.SortFunc(idle, func(a, b Claim) int { return cmp.Compare(b.Number, a.Number) })
+	for _, c := range idle {
+		if len(next.Claims) < MaxClaims && room.take(c) {
+			next.Claims = append(next.Claims, c)
+			s.findings = append(s.findings, Finding{Kind: Idle, Route: c.Route, Services: []string{c.Service}})
+		}
+	}
 }
 
 // partTags returns Claim.Tags.
