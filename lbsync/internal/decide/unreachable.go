@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent/x/guard"
+	"github.com/gossip/gossip/lbsync/internal/instance"
 	"github.com/gossip/gossip/lbsync/internal/probe"
 )
 
@@ -51,22 +52,28 @@ func (h *heldPort) unreachable(at time.Time, isolated bool) bool {
 // unreachable returns the held servers that count as down.
 func (s *service) unreachable(at time.Time, view View) (names []string) {
 	for name, i := range s.instances {
-		if i.port.probed.IsZero() {
-			continue
+		if !i.port.probed.IsZero() {
+			i.port.observe(at, view.port(i.Server.AddrPort()))
 		}
-		i.port.observe(at, view.port(i.Server.AddrPort()))
-		if i.port.unreachable(at, view.Isolated) {
+		if i.host.gossip.IsValid() {
+			i.host.observe(at, view, i.Server.AddrPort())
+		}
+		if i.isUnreachable(at, view) {
 			names = append(names, name)
 		}
 	}
 	return names
 }
 
+func (i *tracked) isUnreachable(at time.Time, view View) bool {
+	return i.port.unreachable(at, view.Isolated) || i.host.down(at)
+}
+
 // probeHeld returns the probes for the servers that removeDown would remove if they were down, but that
 // no load balancer checks. An unreachable one stays among them while its removal is pending.
 func (s *service) probeHeld(at time.Time, view View, held []guard.Held) (probes []Probe) {
-	if !s.cfg.HTTPUpstream {
-		return nil
+	if s.cfg.Spec.Ring && !s.cfg.HTTPUpstream {
+		return nil // a removal would move keys
 	}
 
 	facts := view.Facts[s.cfg.Name]
@@ -74,11 +81,18 @@ func (s *service) probeHeld(at time.Time, view View, held []guard.Held) (probes 
 		i := s.instances[name]
 		byLimit := func(h guard.Held) bool { return h.Name == name && HeldByLimit(h) }
 		unchecked := i.Traffic() && i.gone() && !facts.Servers[name].HealthKnown
-		if unchecked && (slices.ContainsFunc(held, byLimit) || i.port.unreachable(at, view.Isolated)) {
+		probed := unchecked && (slices.ContainsFunc(held, byLimit) || i.isUnreachable(at, view))
+		switch {
+		case !probed:
+			i.port = heldPort{}
+			i.host = heldHost{}
+		case s.cfg.HTTPUpstream:
 			i.port.probed = Earlier(i.port.probed, at)
 			probes = append(probes, Probe{i.Server.AddrPort(), heldProbeInterval})
-		} else {
-			i.port = heldPort{}
+		case i.Ask == instance.Withdrew:
+			i.host = heldHost{} // its member is alive
+		default:
+			probes = append(probes, i.host.probes(view, i.Server)...)
 		}
 	}
 	return probes
@@ -87,7 +101,8 @@ func (s *service) probeHeld(at time.Time, view View, held []guard.Held) (probes 
 // nextUnreachable returns when the wait of a held server ends without a new result; zero means never.
 func (s *service) nextUnreachable(at time.Time) (next time.Time) {
 	for _, i := range s.instances {
-		for _, end := range []time.Time{i.port.probed.Add(minProbing), i.port.down.Add(isolatedWait)} {
+		ends := []time.Time{i.port.probed.Add(minProbing), i.port.down.Add(isolatedWait), i.host.silent.Add(maxHostSilence)}
+		for _, end := range ends {
 			if end.After(at) {
 				next = Earlier(next, end)
 			}

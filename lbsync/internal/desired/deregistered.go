@@ -2,6 +2,7 @@ package desired
 
 import (
 	"cmp"
+	"net/netip"
 	"slices"
 	"strings"
 
@@ -46,6 +47,15 @@ func (x *Index) Reassigned(spec Spec, srv pool.Server) bool {
 		return i.Port == srv.Port && (i.Address == "" || i.Address == srv.Addr.String())
 	}
 	return slices.ContainsFunc(m.Registered, hasItsPort) && x.Deregistered(spec, srv)
+}
+
+// GossipAddress returns where the agent of a server in this site listens; invalid if that is unknown.
+func (x *Index) GossipAddress(srv pool.Server) netip.AddrPort {
+	m, found := x.localMember(srv)
+	if !found || m.External || m.Port == 0 {
+		return netip.AddrPort{}
+	}
+	return netip.AddrPortFrom(address(m), m.Port)
 }
 
 // localMember returns the member of a server in this site.
