@@ -40,6 +40,8 @@ type Role struct {
 	Overlap time.Time      `json:"overlap,omitzero"` // since when it serves beside another server
 	// DrainEnd is set while a former primary may finish its sessions.
 	DrainEnd time.Time `json:"drain_end,omitzero"`
+	// Rejected is when a former primary was fenced, if its check rejected it then; see capacity.go.
+	Rejected time.Time `json:"rejected,omitzero"`
 
 	// These delay a former primary after a reboot; see primary_return.go.
 	Away     bool      `json:"away,omitempty"`    // its member is not alive
@@ -230,8 +232,13 @@ func (s *service) followPrimary(at time.Time, view View, want desired.Result) de
 		return want
 	}
 
-	trusted := view.Distrust == ""
-	next := s.roles.next(at, want, trusted, s.cfg.Drain.Timeout)
+	s.followCapacity(at, want)
+	var next Roles
+	if !s.hasFullServers() {
+		trusted := view.Distrust == ""
+		next = s.roles.next(at, want, trusted, s.cfg.Drain.Timeout)
+		next.noteRejections(at, s.roles, want)
+	}
 	if !next.equal(s.roles) {
 		s.unsaved = true
 	}

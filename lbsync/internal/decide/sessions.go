@@ -21,6 +21,8 @@ import (
 // A reason must hold for the whole time. Otherwise the first server that recovers from a common
 // outage would end the sessions of all others.
 //
+// A check that fails because servers are full closes nothing (capacity.go).
+//
 // Without another server, an update closes no session, because the clients could not connect again.
 // An operator's drain does, because it promises that no write arrives.
 
@@ -129,7 +131,7 @@ func (s *service) closeReason(r Retired, want desired.Result, replaceable, silen
 	switch {
 	case s.cfg.TCP && srv.EndsSessions() && (replaceable || !srv.DrainsBriefly()):
 		return closeDrained, s.cfg.Drain.Timeout
-	case s.cfg.TCP && srv.Rejects() && replaceable:
+	case s.cfg.TCP && srv.Rejects() && replaceable && !s.hasFullServers():
 		return closeRejected, s.cfg.Drain.Timeout
 	case !want.MemberAlive(r.Member) && silent && replaceable:
 		return closeSilent, maxSilence

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/gossip/gossip/agent/client"
 	"github.com/gossip/gossip/agent/x/guard"
@@ -51,6 +52,17 @@ func (t *changeLog) status(log *slog.Logger, st decide.Status) {
 			}
 		})
 	}
+
+	fullUntil := ""
+	if !st.FullUntil.IsZero() {
+		fullUntil = st.FullUntil.UTC().Format(time.RFC3339)
+	}
+	t.log(st.Service.Name+" full", fullUntil, func() {
+		if fullUntil != "" {
+			log.Warn("a server has passed its check once its sessions were closed, so it was probably full; "+
+				"failed checks close no sessions for now; raise its limit of connections", "until", fullUntil)
+		}
+	})
 
 	var held []string
 	for _, h := range st.Held {
