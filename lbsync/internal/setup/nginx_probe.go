@@ -29,8 +29,8 @@ var (
 	probeLine = regexp.MustCompile(`\n    if \(\$request_uri = ` + probePrefix + `\w+/\) \{ return \d+; \}`)
 )
 
-// probe is a request that only one site answers.
-type probe struct {
+// siteProbe is a request that only one site answers.
+type siteProbe struct {
 	file         string // of the site
 	scheme, host string
 	at           netip.AddrPort
@@ -61,19 +61,19 @@ func (n *sitePlanner) planProbes(s site) {
 	}
 	if s.host == "" {
 		if n.old.fallback == "" {
-			n.probes = append(n.probes, probe{s.file.path, "http", unknownName, s.plain[0]})
+			n.probes = append(n.probes, siteProbe{s.file.path, "http", unknownName, s.plain[0]})
 		}
 		return
 	}
 
 	before := n.old.route(s.host)
 	if before.host == "" {
-		n.probes = append(n.probes, probe{s.file.path, "http", s.host, s.plain[0]})
+		n.probes = append(n.probes, siteProbe{s.file.path, "http", s.host, s.plain[0]})
 	}
 	// Without a client certificate, a request would not reach the line.
 	mayNeedCertificate := slices.Contains(arguments(n.all, "ssl_verify_client"), "on")
 	if len(s.tls) > 0 && !before.secure() && !mayNeedCertificate {
-		n.probes = append(n.probes, probe{s.file.path, "https", s.host, s.tls[0]})
+		n.probes = append(n.probes, siteProbe{s.file.path, "https", s.host, s.tls[0]})
 	}
 }
 
@@ -101,7 +101,7 @@ func (r *run) activateSites(ctx context.Context) error {
 // writeProbed replaces the file of each site that has a probe. run.write has registered how to undo that.
 func (r *run) writeProbed(content func(site change) []byte) error {
 	for _, c := range r.balancer {
-		if !slices.ContainsFunc(r.probes, func(p probe) bool { return p.file == c.path }) {
+		if !slices.ContainsFunc(r.probes, func(p siteProbe) bool { return p.file == c.path }) {
 			continue
 		}
 		if err := safefile.Write(c.path, content(c), safefile.Options{}); err != nil {

@@ -67,7 +67,7 @@ type plan struct {
 	tls    []netip.AddrPort // where it has HTTPS
 	newTLS []netip.AddrPort // those of tls that are new
 	taken  []netip.AddrPort // by other sites of nginx
-	probes []probe          // for the new sites of nginx
+	probes []siteProbe      // for the new sites of nginx
 	// routedHosts are the new names of -host for which the port has used routes from tags until now.
 	routedHosts []string
 	// backendMode is that of HAProxy's backend, which the request need not name.

@@ -18,6 +18,7 @@ import (
 	"github.com/gossip/gossip/lbsync/internal/control"
 	"github.com/gossip/gossip/lbsync/internal/decide"
 	"github.com/gossip/gossip/lbsync/internal/pool"
+	"github.com/gossip/gossip/lbsync/internal/probe"
 	"github.com/gossip/gossip/lbsync/internal/reconcile"
 )
 
@@ -116,19 +117,13 @@ func noInstances(st decide.Status) error {
 
 // checkReachable returns an error unless a server of the service accepts a connection.
 func checkReachable(ctx context.Context, s pool.Service) (err error) {
-	ctx, cancel := context.WithTimeout(ctx, connectLimit)
+	ctx, cancel := context.WithCancel(ctx) // ends the other attempts after a success
 	defer cancel()
 
 	servers := s.Ready()
 	results := make(chan error, len(servers))
 	for _, server := range servers {
-		go func() {
-			conn, err := new(net.Dialer).DialContext(ctx, "tcp", server.HostPort())
-			if err == nil {
-				_ = conn.Close()
-			}
-			results <- err
-		}()
+		go func() { results <- probe.Dial(ctx, server.AddrPort()) }()
 	}
 
 	for range servers {
