@@ -36,6 +36,7 @@ func TestTagRoutesFollowTheRules(t *testing.T) {
 	s.add("cart", "urlprefix-shop.example.com/cart/", "route=/cart")
 	s.add("cart+private")
 	s.add("cart+v2", "route=shop.example.com/cart/v2")
+	s.routes("shop.example.com/cart", "cart") // the first spelling names the service
 	s.add("Cart", "route=shop.example.com/Cart")
 	s.add("admin", "route=admin.example.com", "urlprefix-admin.example.com/secret allow=10.0.0.0/8")
 	s.add("stray", "route=a.b.example.com", "route=example.org", "route=shop.example.com/.git", "route=shop.example.com/a%2fb")
