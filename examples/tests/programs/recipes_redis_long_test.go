@@ -50,19 +50,24 @@ func TestRecipeKeepsAFormerPrimaryOut(t *testing.T) {
 	h.startRedis(b, "--replicaof", "127.0.0.1", a)
 	h.startAgent(a)
 	h.startAgent(b)
-	h.answers("primary", a)
+	servesInFirstMinute := func(port string) {
+		t.Helper()
+		h.answers("primary", port)
+		h.reply(port, "info server", `uptime_in_seconds:[1-5]?[0-9]\s`)
+	}
+	servesInFirstMinute(a)
 
 	// After a plain restart, the replica follows again.
 	primary.Kill()
 	h.answers("primary")
 	primary = h.startRedis(a)
-	h.answers("primary", a)
+	servesInFirstMinute(a)
 
 	// In a failover, the promoted server passes in its first minute, and without a replica.
 	h.reply(b, "info replication", "master_link_status:up")
 	primary.Kill()
 	h.reply(b, "replicaof no one", "^OK")
-	h.answers("primary", b)
+	servesInFirstMinute(b)
 
 	// The former primary returns, and accepts writes until the failover tool demotes it.
 	h.startRedis(a)
