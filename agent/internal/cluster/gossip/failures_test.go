@@ -2,6 +2,7 @@ package gossip
 
 import (
 	"fmt"
+	"net/netip"
 	"slices"
 	"strings"
 	"testing"
@@ -106,4 +107,9 @@ func (g *Gossip) EndPause() {
 func (g *Gossip) Late(by time.Duration) {
 	g.starvation.note(by)
 	g.starvation.watch()
+}
+
+// HostAccepts is hostAccepts for the tests with clusters.
+func (g *Gossip) HostAccepts(addr netip.AddrPort) bool {
+	return g.hostAccepts(state.Node{Addr: addr.Addr(), Port: addr.Port()})
 }

@@ -3,6 +3,7 @@ package gossip_test
 import (
 	"errors"
 	"net"
+	"os"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -63,7 +64,8 @@ func (c *cluster) startHanging(i int) *atomic.Bool {
 	return &hangs
 }
 
-// Starved agents wait for a member that is only slow, and still find real failures in a bounded time.
+// Starved agents wait for a member whose host accepts connections, even if its agent hangs. They find
+// all other failures in a bounded time.
 func TestStarvedAgentsArePatient(t *testing.T) {
 	t.Parallel()
 	const n, never = 8, 0
@@ -73,12 +75,15 @@ func TestStarvedAgentsArePatient(t *testing.T) {
 		lasts    time.Duration
 		from, to time.Duration // when all have marked the member as failed
 	}{
-		"on time, a member hangs":     {0, "hang", time.Hour, 2 * time.Second, 6 * time.Second},
-		"a member is slow":            {time.Hour, "hang", 25 * time.Second, never, never},
-		"a member hangs for good":     {time.Hour, "hang", time.Hour, 30 * time.Second, 55 * time.Second},
-		"the starvation ends earlier": {5 * time.Second, "hang", time.Hour, 10 * time.Second, 30 * time.Second},
-		"a host is silent":            {time.Hour, "isolate", time.Hour, 2 * time.Second, 30 * time.Second},
-		"an agent is killed":          {time.Hour, "kill", time.Hour, 2 * time.Second, 25 * time.Second},
+		"on time, a member hangs":       {0, "hang", time.Hour, 2 * time.Second, 6 * time.Second},
+		"a member is slow":              {time.Hour, "hang", 25 * time.Second, never, never},
+		"a member hangs for good":       {time.Hour, "hang", time.Hour, never, never},
+		"a member is slow for a minute": {time.Hour, "hang", 70 * time.Second, never, never},
+		"a long starvation ends":        {time.Minute, "hang", time.Hour, time.Minute, 80 * time.Second},
+		"a slow member loses power":     {time.Hour, "hang, then isolate", 50 * time.Second, 50 * time.Second, 89 * time.Second},
+		"the starvation ends earlier":   {5 * time.Second, "hang", time.Hour, 10 * time.Second, 30 * time.Second},
+		"a host is silent":              {time.Hour, "isolate", time.Hour, 2 * time.Second, 30 * time.Second},
+		"an agent is killed":            {time.Hour, "kill", time.Hour, 2 * time.Second, 25 * time.Second},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -87,9 +92,10 @@ func TestStarvedAgentsArePatient(t *testing.T) {
 				defer c.stop()
 				hangs := c.startHanging(n - 1)
 				map[string]func(){
-					"hang":    func() { hangs.Store(true) },
-					"isolate": func() { c.isolate(n - 1) },
-					"kill":    func() { _ = c.nodes[n-1].gossip.Stop() },
+					"hang":               func() { hangs.Store(true) },
+					"hang, then isolate": func() { hangs.Store(true) },
+					"isolate":            func() { c.isolate(n - 1) },
+					"kill":               func() { _ = c.nodes[n-1].gossip.Stop() },
 				}[tt.fault]()
 				var some, all time.Duration
 				for at := time.Duration(0); at < 90*time.Second && all == 0; at += 100 * time.Millisecond {
@@ -105,7 +111,9 @@ func TestStarvedAgentsArePatient(t *testing.T) {
 					if failed == n-1 {
 						all = at
 					}
-					if at == tt.lasts {
+					if at == tt.lasts && tt.fault == "hang, then isolate" {
+						c.isolate(n - 1)
+					} else if at == tt.lasts {
 						hangs.Store(false)
 					}
 					time.Sleep(100 * time.Millisecond)
@@ -115,6 +123,39 @@ func TestStarvedAgentsArePatient(t *testing.T) {
 					t.Errorf("want %v to %v", tt.from, tt.to)
 				}
 			})
+		})
+	}
+}
+
+// lateDials is the transport of an agent that does not run while its next connections are accepted.
+type lateDials struct {
+	gossip.Transport
+	left *atomic.Int32
+}
+
+func (l lateDials) DialTimeout(addr string, timeout time.Duration) (net.Conn, error) {
+	if l.left.Add(-1) < 0 {
+		return l.Transport.DialTimeout(addr, timeout)
+	}
+	time.Sleep(timeout + time.Second)
+	return nil, os.ErrDeadlineExceeded
+}
+
+func TestConnectionThatEndsLateIsRepeated(t *testing.T) {
+	t.Parallel()
+	for late, want := range map[int32]bool{0: true, 3: true, 20: false} {
+		synctest.Test(t, func(t *testing.T) {
+			c := startCluster(t, 1, "lan")
+			defer c.stop()
+			var left atomic.Int32
+			c.change = func(cfg *gossip.Config) { cfg.Transport = lateDials{cfg.Transport, &left} }
+			c.start(1, "lan")
+			c.converge()
+
+			left.Store(late)
+			if got := c.nodes[1].gossip.HostAccepts(addr(0)); got != want {
+				t.Errorf("after %d late attempts, the host accepts: %t", late, got)
+			}
 		})
 	}
 }

@@ -22,9 +22,13 @@ import (
 // A starved agent (starvation.go) doubts all failures, also its own. It asks the member's kernel, which
 // accepts connections for an agent that is only slow.
 
-// maxPatience limits the wait of a starved agent for a member whose host accepts connections. It
-// counts from the end of a mass start.
-const maxPatience = 30 * time.Second
+// acceptedFor is how long a starved agent relies on a connection that the host of a member has
+// accepted. Then it connects again. Each connection costs the slow member processor time.
+const acceptedFor = 30 * time.Second
+
+// maxLateAttempts limits the attempts to connect that end late. On a host where every timer is late,
+// a dead member must still fail.
+const maxLateAttempts = 4
 
 // suspicionVerifiers is how many members verify a suspicion on average, besides those that have raised
 // it. All members of a large cluster would flood a host that returns from a pause.
@@ -146,16 +150,18 @@ func (g *Gossip) hostIsSilent(n state.Node) bool {
 
 // outwaitStarvation delays the failure of a member that may only be slow, because its host accepts
 // connections. It returns when this agent runs on time again, the member has refuted the failure, or
-// maxPatience has passed. It sends little: a slow member has enough to do.
+// its host no longer accepts. It sends little: a slow member has enough to do.
+//
+// The wait has no time limit. With 1 % of a core, a refutation can take minutes, and a starved agent
+// cannot tell such a member from one that hangs. Agents that run on time do not wait.
 func (g *Gossip) outwaitStarvation(n state.Node, unrefuted func() bool) {
-	end := time.Now().Add(maxPatience)
-	if !g.hostAccepts(n) {
-		return
-	}
-
-	for slowdown := g.Slowdown(); slowdown > 1 && time.Now().Before(end); slowdown = g.Slowdown() {
-		if g.InMassStart() { // the time limit begins only after a mass start
-			end = time.Now().Add(maxPatience)
+	var nextConnect time.Time
+	for slowdown := g.Slowdown(); slowdown > 1; slowdown = g.Slowdown() {
+		if !time.Now().Before(nextConnect) {
+			if !g.hostAccepts(n) {
+				return
+			}
+			nextConnect = time.Now().Add(acceptedFor)
 		}
 
 		// The ping informs the member of its failure, so that it refutes it. If the member answers
@@ -164,7 +170,7 @@ func (g *Gossip) outwaitStarvation(n state.Node, unrefuted func() bool) {
 			g.askForRefutations(n.Name, nodeAddr(n).String())
 		}
 
-		pause := min(time.Duration(slowdown)*g.ml.ProbeInterval, time.Until(end))
+		pause := min(time.Duration(slowdown)*g.ml.ProbeInterval, time.Until(nextConnect))
 		if life.Sleep(g.running, pause) != nil || !unrefuted() {
 			return
 		}
@@ -172,14 +178,20 @@ func (g *Gossip) outwaitStarvation(n state.Node, unrefuted func() bool) {
 }
 
 // hostAccepts reports whether the host of a member accepts a connection. The time limit grows with
-// the slowdown. If the slowdown has grown during a failed attempt, it tries again.
+// the slowdown. A failed attempt is repeated if the slowdown has grown meanwhile, or if the attempt
+// has ended late: this agent may not have run while the answer was there.
 func (g *Gossip) hostAccepts(n state.Node) bool {
-	for {
+	for attempt := 1; ; attempt++ {
 		slowdown := g.Slowdown()
-		if g.Connect(nodeAddr(n), time.Duration(slowdown)*g.ml.ProbeInterval) == nil {
+		limit := time.Duration(slowdown) * g.ml.ProbeInterval
+		due := time.Now().Add(limit)
+		if g.Connect(nodeAddr(n), limit) == nil {
 			return true
 		}
-		if g.Slowdown() <= slowdown {
+
+		endedLate := time.Since(due) >= g.ml.ProbeTimeout
+		repeat := g.Slowdown() > slowdown || (endedLate && attempt < maxLateAttempts)
+		if !repeat {
 			return false
 		}
 	}
