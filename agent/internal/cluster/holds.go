@@ -180,10 +180,11 @@ func (c *Cluster) decideHolds() {
 			Host:            hosts.Result,
 			Failover:        failover,
 			HasFailoverRule: ruled,
+			Steady:          tracker.steady,
 			Alone:           losses.Unheard && !siteUp,
 		}
 
-		// After an ordinary failure, only the last instances of a service can be held.
+		// After an ordinary failure, instances are held only if they are most or all of their service.
 		verdicts, ask := lastInstances.Decide(began, recentFailures, evidence)
 		tracker.with(func(t *trust.Tracker) { t.SetLastInstanceVerdicts(recentFailures, verdicts) })
 
@@ -211,6 +212,14 @@ func (c *Cluster) decideHolds() {
 		if life.Sleep(c.life, cooldown) != nil {
 			return
 		}
+	}
+}
+
+// NoteInstances passes the changes of instances between two views to the decision about holds. The
+// assessor does not see them, because the roster leaves out most changes of services.
+func (c *Cluster) NoteInstances(old, next *view.Snapshot) {
+	if services := trust.Newcomers(old, next); len(services) > 0 {
+		c.trustTracker.with(func(t *trust.Tracker) { t.NoteNewcomers(time.Now(), services) })
 	}
 }
 

@@ -89,6 +89,11 @@ func (j *trustTracker) lossStatus() (d trust.OpenLosses) {
 	return d
 }
 
+func (j *trustTracker) steady(service string, since time.Time) (steady bool) {
+	j.with(func(t *trust.Tracker) { steady = t.Steady(service, since) })
+	return steady
+}
+
 // restore adds the members of the last run that are not in the list.
 func (j *trustTracker) restore(now time.Time, members []trust.Known) {
 	j.mu.Lock()

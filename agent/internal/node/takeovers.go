@@ -14,7 +14,8 @@ const takeoverPause = 100 * time.Millisecond
 // followTakeovers lets the registry notice takeovers, until the agent stops. In a takeover, another
 // instance replaces an instance of this agent, as when a database replica becomes the primary.
 // After each change, the registry compares the old and the new view of each site. In this site all
-// services count, and in other sites only the services with a failover rule.
+// services count, and in other sites only the services with a failover rule. The cluster gets the
+// same views of this site, because a takeover also ends holds.
 func (a *Agent) followTakeovers() {
 	allServices := func(string) bool { return true }
 	last, changes := a.sites.Watch()
@@ -27,6 +28,7 @@ func (a *Agent) followTakeovers() {
 		}
 
 		next, nextChanges := a.sites.Watch()
+		a.cluster.NoteInstances(last.Local, next.Local)
 		a.services.NoteTakeovers("", last.Local, next.Local, allServices)
 		for _, site := range next.Sites {
 			old := &view.Snapshot{} // for a new site

@@ -246,13 +246,35 @@ func (m *model) pastLimit(o, h *member) bool {
 	return !gone.IsZero() && passed(gone.Add(m.failureBound()+holdLimit))
 }
 
-// keeps reports whether an answer may have an instance of an unreachable member, because it is among the last.
+// keeps reports whether an answer may have an instance of an unreachable member, because it is among the
+// last, or belongs to most of its service.
 func (v *verdict) keeps(h *member, a answer) bool {
 	l := v.o.links[h.index]
 	probed := earliest(time.Now(), l.gone.Add(holdLimit))
 	works := l.accepts.since(probed.Add(-probeBound)) != no || l.noticed.IsZero() || !passed(l.noticed.Add(firstProbe))
 	failover := a.service == copiedService && v.o.copy.fallback.since(after(-judgeBound)) == yes
-	return v.mayKeep(v.o, h) && works && v.served(a) != yes && !failover
+	return v.mayKeep(v.o, h) && works && (v.served(a) != yes || v.mayBeMost(a)) && !failover
+}
+
+// mayBeMost reports whether several unreachable members may have more open instances of a priority
+// than the members that serve.
+func (v *verdict) mayBeMost(a answer) bool {
+	surplus, hosts := map[bool]int{}, map[*member]bool{} // by isPrimary
+	for _, h := range v.members {
+		l := v.o.links[h.index]
+		open := v.mayKeep(v.o, h) && !v.pastLimit(v.o, h) && l.accepts.since(after(-probeBound)) != no
+		for p, f := range h.facts {
+			switch {
+			case slots[p.slot()].service != a.service || h.cluster != v.o.cluster:
+			case v.alive(v.o, h) == yes && f.qualifies.since(l.horizon.Add(-judgeBound)) == yes:
+				surplus[isPrimary(p)]--
+			case open && f.exists.since(l.horizon) != no:
+				surplus[isPrimary(p)]++
+				hosts[h] = true
+			}
+		}
+	}
+	return len(hosts) > 1 && (surplus[true] > 0 || surplus[false] > 0)
 }
 
 // mustKeep reports whether a closed gossip port, or the end of their agents, has taken all hosts of a

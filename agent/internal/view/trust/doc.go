@@ -47,7 +47,7 @@
 // # When a member is held
 //
 // While its loss is open, for at most Config.HoldLimit. Once two polls have missed most members,
-// DecideHolds decides about each instance. After a settled loss, LastInstanceHolds holds only the
-// last instances of a service. If only their agent has stopped, that lasts until
-// Config.StoppedLimit. For agents that do not measure, see Hold.
+// DecideHolds decides about each instance. After a settled loss, LastInstanceHolds holds instances
+// only if they are most of their service, or its last ones. If only the agent of the last ones has
+// stopped, that lasts until Config.StoppedLimit. For agents that do not measure, see Hold.
 package trust

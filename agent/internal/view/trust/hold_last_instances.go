@@ -13,12 +13,13 @@ import (
 const askInterval = time.Second
 
 // LastInstanceHolds decides about the instances of members that failed while this agent reached its
-// cluster. It holds them only if their service has no other instance, and only while their ports
-// accept connections.
+// cluster. It holds them only if their service has no other instance, or if they are most of it
+// (hold_most_instances.go), and only while their ports accept connections.
 //
-// An instance is given up for good if its port fails once, or if another instance serves. What accepts
-// later can be a former primary after a reboot, or another host. The member of the other instance must
-// answer first, because hosts behind one firewall are marked as failed one by one.
+// An instance is given up for good if its port fails once. What accepts later can be a former primary
+// after a reboot, or another host. For the same reason, it is never held as the last one after another
+// instance has served. The member of the other instance must answer first, because hosts behind one
+// firewall are marked as failed one by one.
 //
 // The zero value is ready. It is not safe for concurrent use.
 type LastInstanceHolds struct {
@@ -40,10 +41,19 @@ type failure struct {
 type candidate struct {
 	id, service string
 	addr        netip.AddrPort
+	priority    uint16
+	replaced    bool      // another instance has served without it, so it is not among the last ones
+	equal       bool      // it may be held with most of its service; see hold_most_instances.go
 	waiting     bool      // not held: another instance seemed to serve, and its own port has not accepted since
 	evaluated   bool      // it has been evaluated at least once
 	extendable  bool      // it may be held beyond the limit if only its agent has stopped
 	asked       time.Time // when the member of another instance was last asked for a sign of life
+}
+
+// replace records that a candidate is not among the last instances of its service.
+func (c *candidate) replace() {
+	c.replaced = true
+	c.waiting = true
 }
 
 // decision is what becomes of a candidate in one round.
@@ -62,6 +72,7 @@ type holdRound struct {
 	evidence Evidence
 	servers  map[string]*view.Member // a live node for each service that has one
 	taken    map[netip.AddrPort]bool // the addresses of live nodes and their instances
+	most     map[*candidate]bool     // those that are held because they are most of their service
 	ask      []*view.Member          // collects the members to ask for a sign of life
 }
 
@@ -72,7 +83,7 @@ func (l *LastInstanceHolds) Decide(
 	now time.Time, recent map[string]time.Time, e Evidence,
 ) (verdicts map[string]Verdict, ask []*view.Member) {
 	services := l.updateFailures(recent, e.View)
-	round := holdRound{now: now, evidence: e, servers: serversOf(e.View, services)}
+	round := holdRound{now: now, evidence: e, servers: serversOf(e.View, services), most: l.mostInstances(now, e)}
 	if len(round.servers) < len(services) { // only services without a live instance need the addresses
 		_, round.taken = e.survivors()
 	}
@@ -89,21 +100,30 @@ func (l *LastInstanceHolds) Decide(
 }
 
 // decideMember decides which instances of a failed member are held, which means that they keep their
-// traffic as the last ones of their service. f.candidates has the instances that may still be held;
-// those that are given up are removed from it. It returns the zero Verdict if none is held.
+// traffic. f.candidates has the instances that may still be held; those that are given up are
+// removed from it. It returns the zero Verdict if none is held.
 func (l *LastInstanceHolds) decideMember(round *holdRound, f *failure, m *view.Member) Verdict {
 	onlyAgentStopped := l.onlyAgentStopped(round.now, f, m, round.evidence)
-	pastLimit := l.Limit > 0 && round.now.Sub(f.at) >= l.Limit
+	pastLimit := l.pastLimit(round.now, f)
 
 	var held, reached []string
+	withMost := false
 	kept := f.candidates[:0]
 	for _, c := range f.candidates {
 		result := round.decide(c, m, pastLimit, onlyAgentStopped)
+		if result == keepWaiting && round.most[c] {
+			result = holdReached
+			withMost = true
+		}
+
 		switch result {
 		case giveUp:
 			continue
 		case keepWaiting:
-			// It may be held in a later round.
+			// It may be held in a later round, unless both rules exclude it.
+			if c.replaced && !c.equal {
+				continue
+			}
 		case holdUntested:
 			held = append(held, c.id)
 		case holdReached:
@@ -123,10 +143,16 @@ func (l *LastInstanceHolds) decideMember(round *holdRound, f *failure, m *view.M
 		Down:    othersOf(m, held),
 		Reached: view.NewIDs(reached),
 		Stopped: onlyAgentStopped,
+		Most:    withMost,
 	}
 }
 
-// decide returns what becomes of one instance of the failed member m, and updates the candidate.
+// pastLimit reports whether the time is over in which the ports of a failed member are probed.
+func (l *LastInstanceHolds) pastLimit(now time.Time, f *failure) bool {
+	return l.Limit > 0 && now.Sub(f.at) >= l.Limit
+}
+
+// decide returns whether an instance of the failed member m is held as the last one, and updates it.
 // pastLimit means that the time for probing its port is over. onlyAgentStopped means that its host
 // runs without an agent.
 func (r *holdRound) decide(c *candidate, m *view.Member, pastLimit, onlyAgentStopped bool) decision {
@@ -138,6 +164,9 @@ func (r *holdRound) decide(c *candidate, m *view.Member, pastLimit, onlyAgentSto
 	if pastLimit && (!onlyAgentStopped || !c.mayExceedLimit(e)) {
 		return giveUp
 	}
+	if c.replaced {
+		return keepWaiting
+	}
 
 	// Another instance of the service seems to serve. If it has appeared during the hold, it takes
 	// over. Otherwise its member may have failed too, without being marked yet. So the candidate
@@ -145,7 +174,8 @@ func (r *holdRound) decide(c *candidate, m *view.Member, pastLimit, onlyAgentSto
 	if server := r.servers[c.service]; server != nil {
 		needsNoAnswer := server.External != nil || server.Name == e.View.Local
 		if wasHeld || needsNoAnswer {
-			return giveUp
+			c.replace()
+			return keepWaiting
 		}
 		c.waiting = true
 		r.askForSignOfLife(server, c)
@@ -190,15 +220,18 @@ func (r *holdRound) askForSignOfLife(server *view.Member, c *candidate) {
 func (l *LastInstanceHolds) Answered(asked time.Time, m *view.Member) {
 	served := servedBy(m)
 	for _, f := range l.failed {
-		f.candidates = slices.DeleteFunc(f.candidates, func(c *candidate) bool {
-			return !f.at.After(asked) && slices.Contains(served, c.service)
-		})
+		for _, c := range f.candidates {
+			if !f.at.After(asked) && slices.Contains(served, c.service) {
+				c.replace()
+			}
+		}
 	}
 }
 
 // updateFailures rebuilds l.failed from recent, which has the time of each recent failure by member.
 // It leaves out members that are not failed any more. A failure that is already known keeps its
-// candidates, the instances that may be held. The result has the services of all candidates.
+// candidates, the instances that may be held. The result has the services of the candidates
+// that are not replaced.
 func (l *LastInstanceHolds) updateFailures(recent map[string]time.Time, snap *view.Snapshot) (services map[string]bool) {
 	known := l.failed
 	l.failed = make(map[string]*failure, len(recent))
@@ -215,16 +248,18 @@ func (l *LastInstanceHolds) updateFailures(recent map[string]time.Time, snap *vi
 			f = &failure{at: at, candidates: candidatesOf(m)}
 			// If the mark already lists ports that this agent has reached, the member was held while
 			// most members were lost. Stricter rules then apply to its candidates.
-			if snap.Marks.Of(name).Reached != "" {
+			if reached := snap.Marks.Of(name).Reached; reached != "" {
 				if unreached == nil {
 					unreached = unreachedServices(snap)
 				}
-				f.afterMajorityLoss(unreached)
+				f.afterMajorityLoss(reached.List(), unreached)
 			}
 		}
 
 		for _, c := range f.candidates {
-			services[c.service] = true
+			if !c.replaced {
+				services[c.service] = true
+			}
 		}
 		l.failed[name] = f
 	}
@@ -232,11 +267,15 @@ func (l *LastInstanceHolds) updateFailures(recent map[string]time.Time, snap *vi
 }
 
 // afterMajorityLoss limits the candidates of a member that was held while most members were lost. This
-// agent may have missed a new primary meanwhile, so their service must have no other instance in any
-// state. They are not held beyond the limit.
-func (f *failure) afterMajorityLoss(unreached map[string]bool) {
-	f.candidates = slices.DeleteFunc(f.candidates, func(c *candidate) bool { return unreached[c.service] })
+// agent may have missed a new primary meanwhile, so they are the last ones only if their service has no
+// other instance in any state. They are not held beyond the limit. reached has the IDs of the instances
+// whose ports have accepted all the time.
+func (f *failure) afterMajorityLoss(reached []string, unreached map[string]bool) {
 	for _, c := range f.candidates {
+		if unreached[c.service] {
+			c.replace()
+		}
+		c.equal = slices.Contains(reached, c.id)
 		c.extendable = false
 	}
 }
@@ -266,6 +305,8 @@ func candidatesOf(m *view.Member) (list []*candidate) {
 				id:         i.ID,
 				service:    strings.ToLower(i.Name),
 				addr:       addr,
+				priority:   i.Priority,
+				equal:      true,
 				extendable: hostIsEvidence(m, i),
 			})
 		}
@@ -368,6 +409,8 @@ func (t *Tracker) withLastHold(name string, p *peer, mark view.Mark) view.Mark {
 		return mark
 	case verdict == nil || verdict.Reached == "":
 		mark.Reason = "held while this agent tests the ports of its services"
+	case verdict.Most:
+		mark.Reason = "held, because most instances of a service are on failed members, and accept connections"
 	case verdict.Stopped:
 		mark.Reason = "held, because a service has no other instance, and only the agent has stopped"
 	default:

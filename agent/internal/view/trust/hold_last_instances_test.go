@@ -14,6 +14,9 @@ import (
 	"github.com/gossip/gossip/agent/service"
 )
 
+// unsteady is the Evidence.Steady of an agent that has just started. It holds only last instances.
+func unsteady(string, time.Time) bool { return false }
+
 func TestLast(t *testing.T) {
 	t.Parallel()
 	// The members 1 and 2 have db. Each letter of members is one of them: it has failed (f), serves and
@@ -60,6 +63,7 @@ func TestLast(t *testing.T) {
 			}
 			verdicts, ask := last.Decide(now, recent, trust.Evidence{
 				View: snap, Port: func(netip.AddrPort) trust.Port { return s.port }, Failover: func(string) bool { return tt.failover },
+				Steady: unsteady,
 			})
 			if len(ask) > 0 && strings.Contains(s.members, "s") {
 				last.Answered(now, ask[0])
@@ -110,6 +114,7 @@ type lastHolds struct {
 	marks      view.Marks
 	port, host trust.Port // the results for all service ports, and for all gossip ports
 	hostProbes int
+	steady     bool           // no service has a newcomer
 	asked      []*view.Member // by the last call of decide
 }
 
@@ -136,6 +141,7 @@ func (l *lastHolds) decide(d time.Duration, nodes ...*view.Member) (verdicts map
 		Host:            func(netip.AddrPort) trust.Port { l.hostProbes++; return l.host },
 		Failover:        never,
 		HasFailoverRule: never,
+		Steady:          func(string, time.Time) bool { return l.steady },
 	})
 	return verdicts
 }

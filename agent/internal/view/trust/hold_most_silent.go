@@ -3,6 +3,7 @@ package trust
 import (
 	"net/netip"
 	"strings"
+	"time"
 
 	"github.com/gossip/gossip/agent/internal/view"
 	"github.com/gossip/gossip/agent/service"
@@ -26,6 +27,9 @@ type Verdict struct {
 	// Stopped means that LastInstanceHolds holds an instance beyond its Limit, because only the
 	// agent has stopped.
 	Stopped bool
+	// Most means that LastInstanceHolds holds an instance because most of its service is on failed
+	// members.
+	Most bool
 }
 
 // Evidence is what an agent has measured about members that it has lost.
@@ -42,6 +46,8 @@ type Evidence struct {
 	// LastInstanceHolds.Limit.
 	Host            func(netip.AddrPort) Port
 	HasFailoverRule func(service string) bool
+	// Steady is Tracker.Steady. Only LastInstanceHolds uses it.
+	Steady func(service string, since time.Time) bool
 	// Alone means that no member answers, and no other site is up.
 	Alone bool
 }

@@ -38,6 +38,7 @@ func TestLastBeyondItsLimit(t *testing.T) {
 			verdicts, _ := last.Decide(now, map[string]time.Time{name(1): failed}, trust.Evidence{
 				View: snap, Port: func(netip.AddrPort) trust.Port { return trust.Accepts }, Host: func(netip.AddrPort) trust.Port { return ports[host] },
 				Failover: func(string) bool { return false }, HasFailoverRule: func(string) bool { return tt.ruled },
+				Steady: func(string, time.Time) bool { return true },
 			})
 			got += map[bool]string{true: "+", false: "-"}[verdicts[name(1)].Held]
 		}

@@ -61,6 +61,8 @@ type Tracker struct {
 	lost   times // of members that vanished within Memory
 	losses losses
 
+	newcomers map[string]time.Time // when each service got its last one; see newcomers.go
+
 	marks   view.Marks          // of the last assessment
 	changes map[string]struct{} // peers whose mark may have changed since
 	swept   time.Time           // when peers without a reason to be kept were last removed
@@ -94,6 +96,8 @@ func New(cfg Config, local string) *Tracker {
 		peers:   map[string]*peer{},
 		changes: map[string]struct{}{},
 		losses:  losses{open: map[string]*peer{}, recent: map[string]*peer{}},
+
+		newcomers: map[string]time.Time{},
 	}
 }
 
@@ -390,6 +394,7 @@ func (t *Tracker) sweep(now time.Time) {
 		return
 	}
 	t.swept = now
+	t.forgetNewcomers(now)
 	for name, p := range t.peers {
 		t.forget(now, name, p)
 	}
