@@ -95,7 +95,7 @@ func (t *Tracker) updateIsolation(now time.Time) {
 			t.touchLosses()
 		}
 		t.isolated = true
-		t.evidence = evidence
+		t.evidence = evidence + t.losses.advice()
 		t.clearSince = time.Time{}
 		t.impaired = now
 	case !t.isolated:
@@ -142,18 +142,21 @@ func (t *Tracker) minority(now time.Time) string {
 	}
 	l.minority = true
 
-	remedy := "; if they are gone for good, remove them with '" +
-		suggest.Command("gossip force-leave NAME") + "'"
-	switch {
-	case l.accepting:
-		// No remedy: a removal would take these services away.
-		return "most members do not answer, but services of them accept connections, " +
-			"so a firewall may block the gossip port, or their agents have stopped"
-	case len(l.open) > remaining:
+	if len(l.open) > remaining && !l.accepting {
 		return fmt.Sprintf("%d members vanished within a minute, which is more than the %d that are left, this one included",
-			len(l.open), remaining) + remedy
+			len(l.open), remaining)
 	}
 	return "most members do not answer"
+}
+
+// advice continues the evidence of an isolation. Each request that the isolation refuses quotes it, so
+// it says what the operator can do.
+func (l *losses) advice() string {
+	if l.accepting { // a removal would take these services away
+		return ", but services of them accept connections, " +
+			"so a firewall may block the gossip port, or their agents have stopped"
+	}
+	return "; if they are gone for good, remove them with '" + suggest.Command("gossip force-leave NAME") + "'"
 }
 
 // minSilent is the minimum number of silent members: one alone is as likely gone as this agent is

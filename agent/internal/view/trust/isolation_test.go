@@ -370,3 +370,38 @@ func TestLastContactDoesNotGoBack(t *testing.T) {
 		t.Errorf("got %+v", c)
 	}
 }
+
+// Two of three hosts are lost. Errors of writes and of consistent reads quote the evidence.
+func TestEachIsolationNamesItsRemedy(t *testing.T) {
+	t.Parallel()
+	for title, tt := range map[string]struct {
+		members int
+		run     func(*world)
+		removal bool
+	}{
+		"silence":  {3, func(w *world) { w.set(1, 2, view.StatusFailed); w.pass(quiet, false) }, true},
+		"minority": {5, func(w *world) { w.sudden(trust.Verdict{}) }, true},
+		"missed polls": {5, func(w *world) {
+			w.set(3, 4, view.StatusFailed)
+			w.poll(0)
+			w.poll(0)
+			w.pass(time.Second, true)
+			w.t.SetVerdicts(map[string]trust.Verdict{name(4): {Held: true, Reached: "db"}})
+			w.pass(time.Second, true)
+			w.t.SetVerdicts(map[string]trust.Verdict{name(4): {}})
+		}, true},
+		"silence, but their services work": {3, func(w *world) {
+			w.set(1, 2, view.StatusFailed)
+			w.t.SetVerdicts(map[string]trust.Verdict{name(1): {Held: true, Reached: "db"}})
+			w.pass(quiet, false)
+		}, false},
+	} {
+		w := newMeasuredWorld(tt.members)
+		tt.run(w)
+		c := w.assess().Confidence
+		if !c.Isolated || strings.Contains(c.Distrust(), "force-leave") != tt.removal ||
+			strings.Contains(c.Distrust(), "firewall") == tt.removal {
+			t.Errorf("%s: got %q", title, c.Distrust())
+		}
+	}
+}
