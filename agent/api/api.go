@@ -221,6 +221,8 @@ type Member struct {
 	// for such nodes get them. It is alive until it is deregistered, and has left then. If its address is
 	// a host name, Addr is empty, and each instance has an address.
 	External bool `codec:",omitempty"`
+	// HostName is the address of an external node whose Addr is empty.
+	HostName string `codec:",omitempty" json:",omitempty"`
 	// Site is the other site of a node that WatchRequest.Failover has added.
 	Site string `codec:",omitempty" json:",omitempty"`
 }
@@ -236,7 +238,7 @@ func (m *Member) Equal(o *Member) bool {
 	if m.Name != o.Name || !m.Addr.Equal(o.Addr) || m.Port != o.Port {
 		return false
 	}
-	if m.External != o.External || m.Site != o.Site {
+	if m.External != o.External || m.HostName != o.HostName || m.Site != o.Site {
 		return false
 	}
 

@@ -1,7 +1,23 @@
 package zone
 
+import "strings"
+
 // maxAliases is how many aliases inside the zone one query follows. They may form a loop.
 const maxAliases = 8
+
+// newAlias returns the CNAME record for the own name of a member. It is nil if the member has addresses,
+// is down, or has no valid host name.
+func newAlias(m *Member, ttl uint32) *RRset {
+	if m.HostName == "" || len(m.Addrs) > 0 || m.Down {
+		return nil
+	}
+
+	target := strings.ToLower(strings.TrimSuffix(m.HostName, ".")) + "."
+	if _, err := ParseName(target); err != nil {
+		return nil
+	}
+	return &RRset{Type: TypeCNAME, TTL: ttl, Stale: m.Stale, Names: []string{target}}
+}
 
 // follow resolves a result that consists of aliases (CNAME), because forwarders such as dnsmasq do
 // not follow them. It returns the addresses of the first target in this server's zones that has

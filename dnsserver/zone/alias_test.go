@@ -78,3 +78,37 @@ func TestQueryFollowsEightAliases(t *testing.T) {
 		"s9.service.gossip A": "nodata",
 	})
 }
+
+func TestNodeWithAHostName(t *testing.T) {
+	t.Parallel()
+	named := func(name, host string) *zone.Member {
+		return &zone.Member{Name: name, HostName: host, Live: true, Tags: map[string]string{"a": "b"}}
+	}
+	down, stale := named("down", "db.example"), named("stale", "db.example")
+	down.Down, stale.Stale = true, true
+	z := configured(t, zone.Config{NodeTTL: time.Minute, Alt: []string{"consul."}},
+		named("rds", "DB.example."), named("RDS", "other.example"), named("inside", "a.node.gossip"),
+		named("loop", "loop.node.gossip"), named("invalid", "a..b"), down, stale, live("a", "10.0.0.1"))
+
+	checkAnswers(t, z, map[string]string{
+		"rds.node.gossip A":     "60 CNAME db.example.",
+		"rds.node.gossip AAAA":  "60 CNAME db.example.",
+		"rds.node.consul A":     "60 CNAME db.example.",
+		"rds.node.gossip SRV":   "nodata",
+		"stale.node.gossip A":   "5 CNAME db.example. (stale)",
+		"inside.node.gossip A":  "60 A 10.0.0.1",
+		"loop.node.gossip A":    "nodata",
+		"invalid.node.gossip A": "nodata",
+		"down.node.gossip A":    "nodata",
+		"a.node.gossip AAAA":    "nodata",
+	})
+
+	// The second spelling keeps its host name when it gets the label.
+	z = z.Update([]zone.Change{{Name: "rds"}, {Name: "stale", Member: named("stale", "new.example")}})
+	z = z.Update([]zone.Change{{Name: "inside", Member: named("inside", "new.example")}})
+	checkAnswers(t, z, map[string]string{
+		"rds.node.gossip A":    "60 CNAME other.example.",
+		"stale.node.gossip A":  "60 CNAME new.example.",
+		"inside.node.gossip A": "60 CNAME new.example.",
+	})
+}

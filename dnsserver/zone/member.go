@@ -7,8 +7,10 @@ import (
 
 // Member is one member of the cluster.
 type Member struct {
-	Name     string
-	Addrs    []netip.Addr
+	Name  string
+	Addrs []netip.Addr
+	// HostName is the address of a member without Addrs. Its own name is then an alias (CNAME) of that.
+	HostName string
 	Tags     map[string]string
 	Services []Service
 	// Nameserver adds the member to the NS set, as it serves this zone too.

@@ -59,9 +59,16 @@ func (n Name) answer(t Type) *RRset {
 		return set
 	}
 
-	// A service whose instances have only unresolved host names has aliases instead of addresses.
-	wantsServiceAddr := n.shape == shapeService && (t == TypeA || t == TypeAAAA)
-	if g, ok := n.source.(*group); ok && wantsServiceAddr {
+	if t != TypeA && t != TypeAAAA {
+		return nil
+	}
+
+	// A node with a host name has an alias instead of addresses. So has a service whose instances have
+	// only unresolved host names.
+	if member, ok := n.source.(*node); ok {
+		return member.alias
+	}
+	if g, ok := n.source.(*group); ok && n.shape == shapeService {
 		if alias := g.cname.get(g.cnameSet); alias.Len() > 0 {
 			return alias
 		}

@@ -14,6 +14,7 @@ type node struct {
 	name           string
 	label          string       // "" if the member has no name of its own
 	addrs          []netip.Addr // also while the member is down
+	aliasOf        string       // Member.HostName
 	tags           map[string]string
 	services       []*Service // equal ones are shared between members, see update.share
 	nameserver     bool
@@ -26,6 +27,7 @@ type node struct {
 
 	host      *Host      // LABEL.node; never nil
 	nsHost    *Host      // ns-LABEL; nil if the label is too long
+	alias     *RRset     // the CNAME record at LABEL.node; nil without one
 	txt       *RRset     // TXT record set with the tags
 	tagLabels []labelTag // tags that have DNS labels, ordered by key
 	offers    []offer    // services that have a DNS label, ordered by it
@@ -65,6 +67,8 @@ func newNode(cfg *settings, m *Member, label string, old *node) *node {
 		name:       m.Name,
 		label:      label,
 		addrs:      m.Addrs,
+		aliasOf:    m.HostName,
+		alias:      newAlias(m, ttl),
 		tags:       m.Tags,
 		nameserver: m.Nameserver,
 		live:       m.Live && !m.Down,
@@ -240,7 +244,7 @@ func (n *node) sameHost(m *Member) bool {
 	sameStatus := n.live == live && n.down == m.Down && n.flapping == m.Flapping && n.stale == stale
 	sameAddrs := n.host.hasAddrs(a, aaaa) && addrTypes(n.addrs...) == addrTypes(m.Addrs...)
 	sameRole := n.nameserver == m.Nameserver && n.near == m.Near
-	return sameStatus && sameAddrs && sameRole && maps.Equal(n.tags, m.Tags)
+	return sameStatus && sameAddrs && n.aliasOf == m.HostName && sameRole && maps.Equal(n.tags, m.Tags)
 }
 
 func (n *node) hasKey(key string) bool {

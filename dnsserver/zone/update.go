@@ -234,6 +234,7 @@ func (n *node) relabelled(cfg *settings, label string) *node {
 	next := newNode(cfg, &Member{
 		Name:       n.name,
 		Addrs:      n.addrs,
+		HostName:   n.aliasOf,
 		Tags:       n.tags,
 		Services:   n.serviceValues(),
 		Nameserver: n.nameserver,

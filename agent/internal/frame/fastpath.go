@@ -138,6 +138,9 @@ func member(c *msgpack.Codec, m *api.Member) {
 		if decoding || m.Held {
 			msgpack.Field(c, "Held", &m.Held, msgpack.Flag)
 		}
+		if decoding || m.HostName != "" {
+			msgpack.Field(c, "HostName", &m.HostName, msgpack.Text)
+		}
 		msgpack.Field(c, "Name", &m.Name, msgpack.Text)
 		if decoding || m.Note != "" {
 			msgpack.Field(c, "Note", &m.Note, msgpack.SharedText)

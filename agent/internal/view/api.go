@@ -37,6 +37,7 @@ func ToAPI(m *Member, mark Mark) api.Member {
 		Since:       toUnix(mark.Since),
 		Until:       toUnix(mark.Until),
 		External:    m.External != nil,
+		HostName:    m.HostName(),
 		Site:        m.Site,
 		Down:        down,
 	}
@@ -61,7 +62,7 @@ func FromAPI(m *api.Member) (*Member, Mark) {
 	}
 
 	if m.External {
-		out.External = &External{}
+		out.External = &External{Address: m.HostName}
 	}
 	if out.Tags == nil {
 		out.Tags = map[string]string{}

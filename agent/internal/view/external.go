@@ -2,6 +2,7 @@ package view
 
 import (
 	"maps"
+	"net/netip"
 	"slices"
 )
 
@@ -28,6 +29,17 @@ func (x *External) Equal(o *External) bool {
 		maps.Equal(x.TaggedAddresses, o.TaggedAddresses) &&
 		maps.Equal(x.Meta, o.Meta) &&
 		maps.Equal(x.Definitions, o.Definitions)
+}
+
+// HostName returns the address of an external node if that is a host name, and otherwise "".
+func (m *Member) HostName() string {
+	if m.External == nil || m.Addr.IsValid() {
+		return ""
+	}
+	if _, err := netip.ParseAddr(m.External.Address); err == nil { // of an instance, in the copy of a site
+		return ""
+	}
+	return m.External.Address
 }
 
 // Deregistered returns an external node that has left.

@@ -44,6 +44,7 @@ func Convert(m *view.Member, mark view.Mark) (*zone.Member, error) {
 	held := m.Status == view.StatusFailed && mark.Held
 	out := &zone.Member{
 		Name:       m.Name,
+		HostName:   m.HostName(),
 		Tags:       m.Tags,
 		Nameserver: isPort(m.Tags[nameserverTag]),
 		Live:       m.Status == view.StatusAlive || held,

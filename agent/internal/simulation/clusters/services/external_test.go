@@ -12,11 +12,14 @@ import (
 	"github.com/gossip/gossip/agent/agenttest"
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/client"
+	"github.com/gossip/gossip/agent/internal/dns/dnsbridge"
+	"github.com/gossip/gossip/agent/internal/dns/mirror"
 	"github.com/gossip/gossip/agent/internal/entries/export"
 	"github.com/gossip/gossip/agent/internal/node"
 	"github.com/gossip/gossip/agent/internal/node/nodetest"
 	"github.com/gossip/gossip/agent/internal/simulation/clustertest"
 	"github.com/gossip/gossip/agent/service"
+	"github.com/gossip/gossip/dnsserver/dnsclient"
 )
 
 func withAllReaders(_ int, cfg *agent.Config) {
@@ -156,4 +159,42 @@ func TestExternalServices(t *testing.T) {
 	nodetest.Stop(t, restored)
 	restored = start()
 	awaitReaders(t, restored, watchNodes(t, restored, true), "x2")
+}
+
+// The instance has an address of its own, so only the node has the host name.
+func TestExternalNodeWithAHostNameIsAnAlias(t *testing.T) {
+	t.Parallel()
+	a := nodetest.Start(t, "alias-a", func(cfg *agent.Config) { withAllReaders(0, cfg) })
+	mustPut(t, a, "register", `{"Node": "rds", "Address": "db.example.com", "Service": {"Service": "db", "Address": "10.0.0.9"}}`)
+
+	// A server without an agent gets the nodes by RPC.
+	settings, err := dnsbridge.Settings(agent.DefaultConfig(), "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	settings.Server.Addr = "127.0.0.1:0"
+	nodes, _, err := nodetest.Dial(t, a).Nodes(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	copied := mirror.New(mirror.Config{})
+	copied.Show(nodes)
+	server, err := dnsbridge.New(settings, copied.Store())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer server.Close()
+	if err := server.Start(); err != nil {
+		t.Fatal(err)
+	}
+
+	for _, q := range [][2]string{
+		{a.DNSAddr(), "rds.node.gossip"}, {a.DNSAddr(), "rds.node.consul"}, {server.Addr(), "rds.node.gossip"},
+	} {
+		var got dnsclient.Answer
+		agenttest.Poll(t, fmt.Sprint("the alias ", q), func() bool {
+			got, _ = dnsclient.Lookup(t.Context(), q[0], q[1], "A") // an error gives no records
+			return len(got.Records) == 1 && got.Records[0].Type == "CNAME" && got.Records[0].Data == "db.example.com."
+		}, func() string { return fmt.Sprint(got) })
+	}
 }
