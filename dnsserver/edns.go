@@ -3,6 +3,7 @@ package dnsserver
 import (
 	"encoding/binary"
 	"encoding/hex"
+	"net/netip"
 	"time"
 
 	"github.com/miekg/dns"
@@ -126,12 +127,26 @@ func (r *responder) addOptions(req *request, rep *reply, qc queryContext) {
 // keepaliveUnit is the unit of the idle time-out, RFC 7828 section 3.1.
 const keepaliveUnit = 100 * time.Millisecond
 
+// withholdsFirstCookie reports whether a client that has no server cookie yet gets none. A client that
+// sends one always gets a new one, because c-ares would drop a reply without it.
+func (s *replySettings) withholdsFirstCookie(client netip.Addr) bool {
+	return s.NoLoopbackCookies && client.IsLoopback()
+}
+
+// answersCookie reports whether a query has a cookie that the server does not ignore.
+func (s *replySettings) answersCookie(req *request, client netip.Addr) bool {
+	if req.edns.cookie == nil || s.cookies == nil {
+		return false // the client sent none, or cookies are off
+	}
+	return len(req.edns.cookie) != cookie.ClientSize || !s.withholdsFirstCookie(client)
+}
+
 // checkCookie checks the client's cookie and adds a new one to the reply. It reports whether to go
 // on with the query. It returns false, with a complete reply, if the cookie is malformed, if the
 // query only asks for a cookie, or if the policy requires a valid cookie and this one is not.
 func (r *responder) checkCookie(req *request, rep *reply, qc queryContext) bool {
-	if req.edns.cookie == nil || r.settings.cookies == nil {
-		return true // the client sent none, or cookies are off
+	if !r.settings.answersCookie(req, qc.client) {
+		return true
 	}
 
 	status := r.settings.cookies.Check(req.edns.cookie, qc.client, qc.now)

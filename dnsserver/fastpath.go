@@ -35,6 +35,8 @@ func (f *fastPath) respond(out, packet []byte, z *zone.Zone, qc queryContext) (r
 		TCP:      qc.tcp,
 		UDPLimit: qc.udpLimit,
 		Signed:   f.settings.keys.load().dnssec != nil,
+
+		NoFirstCookie: f.settings.withholdsFirstCookie(qc.client),
 	})
 	if reply == nil {
 		return nil, false

@@ -421,3 +421,43 @@ func BenchmarkFastPath(b *testing.B) {
 		})
 	}
 }
+
+// dnsmasq asks from loopback, and passes cookies on. Its c-ares clients then require them for all names.
+func TestLoopbackClientsGetNoFirstCookie(t *testing.T) {
+	t.Parallel()
+	const first, known = 0, 2 // variants of addCookie
+	for _, tt := range []struct {
+		client            string
+		variant           int
+		withheld, limited bool
+		want              bool
+	}{
+		{"127.0.0.1", first, true, false, false},
+		{"127.0.0.1", first, true, true, false},
+		{"::1", first, true, false, false},
+		{"127.0.0.1", known, true, false, true},
+		{"127.0.0.1", first, false, false, true},
+		{"10.0.0.7", first, true, false, true},
+	} {
+		qc := queryContext{udpLimit: DefaultUDPSize, client: netip.MustParseAddr(tt.client), now: time.Now()}
+		b := newPathPair(richZone(t, "gossip.", zone.OrderStable), zone.OrderStable)
+		b.slow.settings.NoLoopbackCookies = tt.withheld
+		if tt.limited {
+			b.slow.settings.limiter = rrl.New(rrl.Config{Rate: 1, Slip: 1})
+			b.slow.settings.limiter.Decide(qc.client, rrl.Answer, 0)
+			b.slow.settings.started = qc.now
+		}
+
+		m := new(dns.Msg).SetQuestion("tens3.service.gossip.", dns.TypeA).SetEdns0(1232, false)
+		addCookie(m, b.slow.settings.cookies, qc.client, qc.now, tt.variant)
+		packet, err := m.Pack()
+		if err != nil {
+			t.Fatal(err)
+		}
+		b.compare(t, fmt.Sprintf("%+v", tt), packet, qc)
+		got := ask(t, b.slow, m, qc)
+		if hasCookie := option(got, dns.EDNS0COOKIE) != "-"; hasCookie != tt.want || got.Rcode != dns.RcodeSuccess || b.fastReplies == 0 {
+			t.Errorf("%+v: %d replies of the fast path, and %v", tt, b.fastReplies, got)
+		}
+	}
+}

@@ -351,7 +351,7 @@ func (r *responder) applyRateLimit(rep *reply) bool {
 		return false
 	case rrl.Slip:
 		r.stats.slipped.Add(1)
-		if r.settings.cookies != nil && rep.req.edns.cookie != nil && rep.rcode != dns.RcodeFormatError {
+		if r.settings.answersCookie(rep.req, rep.client) && rep.rcode != dns.RcodeFormatError {
 			// Clients with cookies retry with the new cookie instead of TCP.
 			rep.rcode = dns.RcodeBadCookie
 			rep.truncated = false

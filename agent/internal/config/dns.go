@@ -217,3 +217,13 @@ func (c *Config) validateDNSDependencies() error {
 	}
 	return nil
 }
+
+const defaultCookies = "on"
+
+// GivenCookies returns dns_cookies, or "" if the user has not set it.
+func GivenCookies(c Config) string {
+	if !c.cookiesGiven && c.DNS.Cookies == defaultCookies {
+		return ""
+	}
+	return c.DNS.Cookies
+}

@@ -80,6 +80,8 @@ func (a *Agent) openDataDir() error {
 		Node:           a.cfg.NodeName,
 		NamedAfterHost: config.NamedAfterHost(a.cfg),
 		Owner:          a.owner(),
+		Cookies:        config.GivenCookies(a.cfg),
+		Boot:           a.host.BootID(),
 		Log:            a.log,
 	})
 	switch {

@@ -347,6 +347,9 @@ func (a *Agent) newDNS() (*dnsbridge.Bridge, error) {
 	cfg.Server.TLSAddr = a.addrs.DNSTLS
 	cfg.AwaitTakenAddr = !a.cfg.DNSAddrSet
 	cfg.AwaitSync = true
+	if a.folder != nil && a.folder.LoopbackCookies() {
+		cfg.Server.NoLoopbackCookies = false
+	}
 	cfg.Log = log
 	if s := a.host.Sockets; s != nil { // the host replaces the sockets of the machine
 		cfg.Server.PacketConn = s.ListenPacket(a.addrs.DNS)

@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/hashicorp/go-hclog"
 
@@ -29,15 +30,19 @@ type Config struct {
 	Node           string
 	NamedAfterHost bool   // node_name is not set
 	Owner          string // for the lock
+	Cookies        string // dns_cookies; "" if it is not set
+	Boot           string // identifies the present boot of the host
 	Log            hclog.Logger
 }
 
-// Dir is the locked folder of an agent.
+// Dir is the locked folder of an agent. Safe for concurrent use.
 type Dir struct {
 	cfg    Config
 	lock   *filelock.Lock
-	record record
 	unused []folder
+
+	mu     sync.Mutex
+	record record
 }
 
 // Open creates or reopens the folder of the agent, and locks it. If the agent is named after its
@@ -202,8 +207,11 @@ func (d *Dir) claim() error {
 	if err != nil {
 		return err
 	}
+
+	hasRun := last.Node != "" || (folder{path: d.cfg.Path}).mayHaveData()
 	d.record = last.next(d.cfg.Node, !d.cfg.NamedAfterHost)
-	if d.record.Node != last.Node || d.record.Configured != last.Configured {
+	d.record.Cookies = d.cfg.nextCookies(last.Cookies, hasRun)
+	if d.record.Node != last.Node || d.record.Configured != last.Configured || d.record.Cookies != last.Cookies {
 		d.save()
 	}
 	return nil
@@ -213,16 +221,21 @@ func (d *Dir) claim() error {
 // again.
 func (d *Dir) save() {
 	if err := d.record.write(d.cfg.Path); err != nil {
-		d.cfg.Log.Warn("cannot save the node name", "err", err)
+		d.cfg.Log.Warn("cannot save "+recordFile, "err", err)
 	}
 }
 
 // FormerNames returns the earlier node names of this folder that members may still list.
-func (d *Dir) FormerNames() []string { return slices.Clone(d.record.Former) }
+func (d *Dir) FormerNames() []string {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return slices.Clone(d.record.Former)
+}
 
-// ForgetFormerNames records that the members need no further notice of them. It must not run
-// concurrently with FormerNames.
+// ForgetFormerNames records that the members need no further notice of them.
 func (d *Dir) ForgetFormerNames() {
+	d.mu.Lock()
+	defer d.mu.Unlock()
 	d.record.Former = nil
 	d.save()
 }

@@ -21,6 +21,7 @@ type record struct {
 	Node       string   `json:"node"`
 	Configured bool     `json:"configured"` // node_name was set, so the folder is never taken over
 	Former     []string `json:"former,omitempty"`
+	Cookies    string   `json:"cookies,omitempty"` // see cookies.go; 0.11.0 and earlier write none
 }
 
 // readRecord treats a damaged record as a missing one. It fails only for a newer format.
@@ -48,5 +49,8 @@ func (r record) next(node string, configured bool) record {
 	former := slices.DeleteFunc(append(slices.Clone(r.Former), r.Node), func(name string) bool {
 		return name == "" || name == node
 	})
-	return record{Node: node, Configured: configured, Former: former}
+	r.Node = node
+	r.Configured = configured
+	r.Former = former
+	return r
 }

@@ -77,9 +77,8 @@ func (h host) settingsText(changed []setting) string {
 		}
 
 		// dnsmasq passes the agent's cookie on, and c-ares then drops its replies for other names.
-		// But a running c-ares that has got a cookie from this agent would drop the agent's
-		// replies, too. Its lookups then failed for 112 s in a test, so the default of the setting
-		// is "on".
+		// The default prevents that only for a dnsmasq on this host. An agent that has run keeps its
+		// cookies: a running c-ares that has one would drop its replies, for 112 s in a test.
 		if !h.agentHasRun && h.origins["dns_cookie_file"] == "" {
 			putDefault("dns_cookies", `"off"`)
 		}

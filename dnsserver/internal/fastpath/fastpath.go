@@ -41,6 +41,8 @@ type Options struct {
 	// Signed says that DNSSEC is on: queries with the DO bit or for DNSSEC types need the slow
 	// path.
 	Signed bool
+	// NoFirstCookie ignores a client cookie without a server cookie.
+	NoFirstCookie bool
 }
 
 // Result describes a reply.
@@ -117,7 +119,7 @@ func (r *Responder) Respond(out, packet []byte, z *zone.Zone, opts Options) ([]b
 	}
 
 	// The reply starts with the query's header and question, and keeps room for the OPT record.
-	if !r.cfg.Cookies {
+	if !r.cfg.Cookies || (opts.NoFirstCookie && len(q.cookie) == ClientCookie) {
 		q.cookie = nil
 	}
 	limit := q.limit(opts)

@@ -124,7 +124,7 @@ func main() {
 // caresPrograms are further clients with c-ares, which take part only in the outage.
 var caresPrograms = []program{
 	aiohttpThrough("the agent", "127.0.0.1:8600", ""),
-	aiohttpThrough("dnsmasq", "127.0.0.2", serveDNS("8602", "-dns-cookies=off")+`
+	aiohttpThrough("dnsmasq", "127.0.0.2", serveDNS("8602", "")+`
 		gossip dns snippet -dns-addr=127.0.0.1:8602 dnsmasq >snippet
 		sudo dnsmasq -C snippet --no-resolv --bind-interfaces --listen-address=127.0.0.2 --pid-file=`),
 	aiohttpThrough("Unbound", "127.0.0.3", "gossip dns snippet unbound >snippet"+runUnbound("127.0.0.3")),

@@ -69,6 +69,8 @@ func Settings(c config.Config, version string) (Config, error) {
 			NSID:            identifier(c.DNS.NSID, c.NodeName),
 			NXDomain:        c.DNS.NXDomain,
 			Version:         identifier(c.DNS.Version, "gossip "+version),
+
+			NoLoopbackCookies: config.GivenCookies(c) == "",
 		},
 		Band:        c.DNSNearestBand,
 		StaleLimit:  c.DNSStaleLimit,

@@ -28,6 +28,11 @@ func (v values) join(format func(netip.AddrPort) string, between string) string 
 	return strings.Join(list, between)
 }
 
+// hasRemoteAgent reports whether an agent has an address other than loopback.
+func (v values) hasRemoteAgent() bool {
+	return slices.ContainsFunc(v.addrs, func(a netip.AddrPort) bool { return !a.Addr().IsLoopback() })
+}
+
 // separated formats an address with a separator before the port.
 func separated(by string) func(netip.AddrPort) string {
 	return func(a netip.AddrPort) string { return fmt.Sprint(a.Addr(), by, a.Port()) }
@@ -77,8 +82,10 @@ func coredns(v values) string {
 func dnsmasq(v values) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "# /etc/dnsmasq.d/%s.conf; then: systemctl restart dnsmasq\n", v.id)
-	b.WriteString("# Set dns_cookies = \"off\" on the agents. dnsmasq passes their cookies on, and programs with c-ares\n" +
-		"# then drop its replies for other names.\n")
+	if v.hasRemoteAgent() {
+		b.WriteString("# Set dns_cookies = \"off\" on the agents. dnsmasq passes their cookies on, and programs with c-ares\n" +
+			"# then drop its replies for other names.\n")
+	}
 	fmt.Fprintf(&b, "server=/%s/%s\n", v.name, v.join(separated("#"), "\nserver=/"+v.name+"/"))
 	if len(v.addrs) > 1 {
 		b.WriteString("# Without this, dnsmasq keeps asking an agent that is down.\nall-servers\n")
@@ -219,8 +226,7 @@ func pdnsRecursor(v values) string {
 // zone avoids that. But queries for a link go through this link, except to loopback addresses, so an
 // agent on another host has to be a global server.
 func systemdResolved(v values) string {
-	hasRemoteAgent := slices.ContainsFunc(v.addrs, func(a netip.AddrPort) bool { return !a.Addr().IsLoopback() })
-	if hasRemoteAgent {
+	if v.hasRemoteAgent() {
 		return resolvedGlobalServers(v)
 	}
 	return resolvedLinkUnit(v)
