@@ -2,6 +2,7 @@ package zone
 
 import (
 	"bytes"
+	"cmp"
 	"iter"
 	"maps"
 	"slices"
@@ -10,7 +11,7 @@ import (
 
 // With WithSites, a zone also has these names. They are computed for each query; see Delegations.
 //
-//	NAME.SITE              any name below service, node, addr, tag, _tcp or query, in another site or in Config.Datacenter
+//	NAME.SITE              any name below service, node, addr, tag, _tcp or query, in another site or in this one
 //	SERVICE.query          SERVICE.service, in the site that its Route names
 //	_SERVICE._tcp.query    the same in the form of RFC 2782; _udp likewise
 
@@ -18,6 +19,8 @@ const queryLabel = "query"
 
 // Sites has the other sites of a zone. It must not be modified after WithSites.
 type Sites struct {
+	// Own is the name of this site in lower case; "" means Config.Datacenter.
+	Own string
 	// Zones are by the name of the site. They come from NewSite. The answers of one that is Doubtful are
 	// marked as stale.
 	Zones map[string]*Zone
@@ -65,6 +68,7 @@ func NewSite(cfg Config, name string) (*Zone, error) {
 // WithSites returns the zone with other sites. Update keeps them. The serial grows only if the
 // Delegations differ from those of an earlier call.
 func (z *Zone) WithSites(sites Sites) *Zone {
+	sites.Own = cmp.Or(sites.Own, z.cfg.datacenter)
 	next := *z
 	next.sites = &sites
 	if z.sites != nil && !slices.Equal(z.computedLabels(), next.computedLabels()) {
@@ -92,7 +96,7 @@ func (z *Zone) computedLabels() []string {
 	}
 	labels := slices.Collect(maps.Keys(z.sites.Zones))
 	if z.knowsSites() {
-		labels = append(labels, z.cfg.datacenter)
+		labels = append(labels, z.sites.Own)
 	}
 	labels = slices.DeleteFunc(labels, func(label string) bool { return label == "" || isKind([]byte(label)) })
 	labels = append(labels, queryLabel)
@@ -150,13 +154,18 @@ func cutLabel(key []byte) (label, rest []byte) {
 // site returns the zone of the site that a key begins with, and the rest of the key.
 func (z *Zone) site(rel []byte) (site *Zone, rest []byte, found bool) {
 	label, rest := cutLabel(rel)
-	if string(label) == z.cfg.datacenter {
+	if z.sites == nil {
+		if string(label) == z.cfg.datacenter {
+			return z, rest, true
+		}
+		return z, rel, false
+	}
+
+	if string(label) == z.sites.Own {
 		return z, rest, true
 	}
-	if z.sites != nil {
-		if site := z.sites.Zones[string(label)]; site != nil {
-			return site, rest, true
-		}
+	if site := z.sites.Zones[string(label)]; site != nil {
+		return site, rest, true
 	}
 	return z, rel, false
 }

@@ -45,7 +45,7 @@ func (b *Backend) answerHealth(from string, body []byte, _ int) ([]byte, error) 
 		Alive:      snap.Count(view.StatusAlive),
 		Distrust:   snap.Confidence.Distrust(),
 		Waiting:    b.cfg.Handlers.Stats().Waiting,
-		Datacenter: b.cfg.Datacenter,
+		Datacenter: b.Datacenter(),
 	}
 	b.cfg.Cluster.Tester().Describe(&h, from)
 	return json.Marshal(h)
@@ -85,7 +85,7 @@ func (b *Backend) doctor(ctx context.Context, req api.DoctorRequest, withValues 
 	localFacts := func() doctor.Local {
 		local := b.examineSelf(ctx, snap)
 		b.cfg.Cluster.ExamineSeeds(ctx, &local)
-		local.Datacenter = b.cfg.Datacenter
+		local.Datacenter = b.Datacenter()
 		local.Sites = b.As(access.Caller{Level: access.Read}).describeSites()
 		local.Addresses = examineAddresses(snap, local.Addr.Addr())
 		allServices := func(string) bool { return true }

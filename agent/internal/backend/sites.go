@@ -31,10 +31,13 @@ func (e UnknownSiteError) Error() string {
 		e.Name, suggest.Command("gossip sites"))
 }
 
+// Datacenter returns the name of this agent's site.
+func (b *Backend) Datacenter() string { return b.cfg.View.Datacenter() }
+
 // SiteView is View for a datacenter, which may be that of this agent.
 func (s Session) SiteView(name string) (*view.Store, error) {
 	local, err := s.View()
-	if err != nil || name == "" || name == s.b.cfg.Datacenter {
+	if err != nil || name == "" || name == s.b.Datacenter() {
 		return local, err
 	}
 	if site := s.b.cfg.Sites.Load().Site(name); site != nil {
@@ -99,7 +102,7 @@ func (s Session) Sites(context.Context, api.SitesRequest) (api.SitesResponse, er
 	if err := s.allow(access.See, access.Members, ""); err != nil {
 		return api.SitesResponse{}, err
 	}
-	resp := api.SitesResponse{Datacenter: s.b.cfg.Datacenter, Sites: s.describeSites()}
+	resp := api.SitesResponse{Datacenter: s.b.Datacenter(), Sites: s.describeSites()}
 	for _, check := range s.checkRules(s.b.cfg.Sites.Load()) {
 		resp.Warnings = append(resp.Warnings, check.Warnings()...)
 	}
@@ -190,7 +193,7 @@ func (s Session) SiteIdentity(_ context.Context, req api.SiteIdentityRequest) (a
 	}
 
 	identity := api.SiteIdentity{
-		Datacenter: s.b.cfg.Datacenter,
+		Datacenter: s.b.Datacenter(),
 		Sample:     s.b.sample.of(s.b.cfg.View.Roster()),
 		Services:   []string{access.All},
 		Store:      s.b.cfg.Entries.Own().ID,
@@ -204,7 +207,7 @@ func (s Session) SiteIdentity(_ context.Context, req api.SiteIdentityRequest) (a
 	}
 
 	// A failover makes deploys refuse, so it counts only within the gateway's scope.
-	if req.Datacenter != "" && req.Datacenter != s.b.cfg.Datacenter {
+	if req.Datacenter != "" && req.Datacenter != s.b.Datacenter() {
 		outsideScope := func(name string) bool { return name != api.AnyService && !s.seesService(name) }
 		failovers := slices.DeleteFunc(slices.Clone(req.Failovers.All()), outsideScope)
 		s.b.cfg.Balancers.RecordFailovers(req.Datacenter, failovers, identity.Services)

@@ -40,7 +40,7 @@ func (b *Backend) stats() api.Stats {
 			api.StatWatch:      "1",
 			api.StatExternal:   "1",
 			api.StatAlone:      strconv.FormatBool(alone),
-			api.StatSites:      b.cfg.Datacenter,
+			api.StatSites:      b.Datacenter(),
 			"mass_start":       strconv.FormatBool(b.cfg.Cluster.InMassStart()),
 			"handlers_run":     strconv.FormatUint(handled.Run, 10),
 			"handlers_failed":  strconv.FormatUint(handled.Failed, 10),

@@ -63,7 +63,10 @@ func (c *Cluster) synced() bool {
 }
 
 // Found ends the search, because the operator has declared that there are no other members.
-func (c *Cluster) Found() { c.updateSearch(func(s *ready.Search) { s.Synced = true }) }
+func (c *Cluster) Found() {
+	c.adoptSite(c.view.Datacenter())
+	c.updateSearch(func(s *ready.Search) { s.Synced = true })
+}
 
 // exchanged is called after an exchange of state, when its members are in the view. A peer that
 // has just returned from a leave is listed as leaving until it refutes that, and no exchange follows.

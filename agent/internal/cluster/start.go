@@ -70,7 +70,7 @@ func (c *Cluster) Open(place Place, hooks Hooks) error {
 			store := c.store()
 			return store.IDs, store.Shared
 		},
-		Site:   c.cfg.Datacenter,
+		Site:   c.announcedSite,
 		Quit:   c.loseName,
 		Probe:  c.probe,
 		Metric: c.metricNames.record,
@@ -161,6 +161,7 @@ func (c *Cluster) newGossip() error {
 		Tried:         tried,
 		Resolve:       c.seeds.resolveForJoin,
 		Suspects:      c.view.SetSuspects,
+		Site:          c.adoptSite,
 		Inbox:         c.core,
 		Log:           c.logs.Logger("gossip"),
 		Std:           c.logs.Std(),
@@ -215,6 +216,7 @@ func (c *Cluster) Listen(saved SavedStore, storeState func() StoreState) error {
 	c.life.Go(c.watchTrust)
 	c.life.Go(c.pollMembers)
 	c.life.Go(c.decideHolds)
+	c.life.Go(c.askForSite)
 	c.sendEarlyEntries(saved, withheld) // before find lets the members know of this agent
 	c.life.Go(c.eventRepair.repairEvents)
 	c.life.Go(func() { c.find(withheld) })

@@ -31,6 +31,12 @@ func CheckDatacenter(name string) error {
 	return nil
 }
 
+// LearnsDatacenter reports whether the agent takes the name of its site from its cluster: it has an
+// invitation, and the user has not set datacenter.
+func LearnsDatacenter(c Config) bool {
+	return Invited(c) && !c.datacenterGiven && c.Datacenter == DefaultDatacenter
+}
+
 // completeDatacenter normalizes Datacenter, and moves NodeMeta into Tags, which must not be nil.
 func (c *Config) completeDatacenter() (warnings []string, err error) {
 	c.Datacenter = strings.ToLower(cmp.Or(c.Datacenter, DefaultDatacenter))

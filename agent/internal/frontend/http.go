@@ -43,7 +43,7 @@ func (f *Frontend) StartHTTP(dnsAddr func() string) error {
 				Left:       func() { f.cfg.Quit(nil) },
 				DNSAddr:    dnsAddr,
 				Version:    f.cfg.Version,
-				Datacenter: f.cfg.Settings.Datacenter,
+				Datacenter: f.cfg.Backend.Datacenter,
 			}),
 			"/metrics":    status,
 			"/healthz":    status,

@@ -74,6 +74,7 @@ func (a *Agent) Start(ctx context.Context) (err error) {
 	if err := a.openKV(); err != nil {
 		return err
 	}
+	a.chooseDatacenter()
 	a.startInstalls()
 	a.startServices()
 	a.openSites()
@@ -271,7 +272,6 @@ func (a *Agent) openBackend() {
 		Receipts:      a.receipts,
 		Logs:          a.logs,
 		Deploys:       a.backendDeploys(),
-		Datacenter:    a.cfg.Datacenter,
 		Sites:         a.sites,
 		Gateway:       a.gateway,
 		Folders:       a.folders,

@@ -240,6 +240,23 @@ func (d *Dir) ForgetFormerNames() {
 	d.save()
 }
 
+// Site returns the name of the site that an earlier run has got from its cluster, or "".
+func (d *Dir) Site() string {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.record.Site
+}
+
+// SaveSite sets the result of Site.
+func (d *Dir) SaveSite(name string) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if name != d.record.Site {
+		d.record.Site = name
+		d.save()
+	}
+}
+
 // Unused returns the other folders with data that no agent has used since Open.
 func (d *Dir) Unused() (paths []string) {
 	for _, f := range d.unused {

@@ -22,6 +22,7 @@ type record struct {
 	Configured bool     `json:"configured"` // node_name was set, so the folder is never taken over
 	Former     []string `json:"former,omitempty"`
 	Cookies    string   `json:"cookies,omitempty"` // see cookies.go; 0.11.0 and earlier write none
+	Site       string   `json:"site,omitempty"`    // see Dir.Site
 }
 
 // readRecord treats a damaged record as a missing one. It fails only for a newer format.

@@ -247,6 +247,9 @@ func makePlan(h host, d decision, found survey, opts Options) (plan, error) {
 
 	if h.takesSite(d, found.site) {
 		settings = append(settings, setting{"datacenter", found.site})
+	} else if d.move && d.role == joiner && found.site == "" && h.ownSetting("datacenter") {
+		// The line has the name of the former cluster's site. Without it, the agent asks its new cluster.
+		settings = append(settings, setting{"datacenter", ""})
 	}
 
 	err := p.addFiles(h, d, settings, opts)

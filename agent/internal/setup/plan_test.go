@@ -100,6 +100,8 @@ func TestPlan(t *testing.T) {
 		{name: "an invalid site", inv: stage, site: "e\"u", files: join, lacks: "datacenter"},
 		{name: "a member keeps its site", change: func(h *host) { joined(h); h.keyring = keyringFree }, inv: prod("10.0.0.11"), site: "eu", files: "-keyring.history keyring"},
 		{name: "a move replaces the site", change: inSite("'settings' line 9"), inv: stage, opts: Options{Move: true}, site: "dc1", files: moved + " settings", has: `datacenter = "dc1"`, lacks: `"us"`},
+		{name: "a move without a seed's answer leaves the site to the agent", change: inSite("'settings' line 9"), inv: stage, opts: Options{Move: true, NoStart: true}, files: moved + " settings", lacks: "datacenter"},
+		{name: "unless the operator has set it", change: inSite("'a' line 1"), inv: stage, opts: Options{Move: true, NoStart: true}, files: moved},
 		{name: "but not that of the operator", change: inSite("'a' line 1"), inv: stage, opts: Options{Move: true}, site: "eu", files: moved},
 
 		{name: "a lost keyring", change: func(h *host) { joined(h); h.keyring, h.keys = keyringFree, nil }, inv: prod("10.0.0.11"), files: "-keyring.history keyring"},

@@ -10,7 +10,7 @@ import (
 
 const settingsHead = "# Written by 'gossip init' or 'gossip join'. The other files in this directory override these settings.\n"
 
-// setting is a key with a text.
+// setting is a key with a text. As a change, the text "" removes the key.
 type setting struct{ key, value string }
 
 // options returns the settings that the options change.
@@ -40,10 +40,12 @@ func (h host) knowsOperators() bool { return h.operators != "" || h.installer !=
 func (h host) settingsText(changed []setting) string {
 	text := h.settings
 
+	lineOf := func(key string) *regexp.Regexp { return regexp.MustCompile(`(?m)^[ \t]*` + key + `[ \t]*=.*\n?`) }
+
 	// put replaces the line of a key, or appends one.
 	put := func(key, value string) {
 		line := key + " = " + value + "\n"
-		old := regexp.MustCompile(`(?m)^[ \t]*` + key + `[ \t]*=.*\n?`)
+		old := lineOf(key)
 		switch {
 		case old.MatchString(text):
 			text = old.ReplaceAllLiteralString(text, line)
@@ -85,7 +87,11 @@ func (h host) settingsText(changed []setting) string {
 	}
 
 	for _, s := range changed {
-		put(s.key, strconv.Quote(s.value))
+		if s.value == "" {
+			text = lineOf(s.key).ReplaceAllLiteralString(text, "")
+		} else {
+			put(s.key, strconv.Quote(s.value))
+		}
 	}
 	return text
 }

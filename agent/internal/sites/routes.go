@@ -288,7 +288,7 @@ func (s *State) candidates(name string) []failover.Site {
 // Missing returns the other sites of a rule that no gateway follows.
 func (s *State) Missing(rule api.FailoverRule) (missing []string) {
 	for _, name := range rule.Sites {
-		if name != s.datacenter && s.Site(name) == nil {
+		if name != s.Datacenter && s.Site(name) == nil {
 			missing = append(missing, name)
 		}
 	}
@@ -323,7 +323,7 @@ func (s *State) Check(sees func(service string) bool) []api.FailoverCheck {
 		for i, name := range names {
 			services[i] = failover.Service{Name: name, Local: local[name].healthy(), Sites: s.candidates(name)}
 		}
-		checks = append(checks, failover.Check(rule, s.datacenter, s.candidates(name), services))
+		checks = append(checks, failover.Check(rule, s.Datacenter, s.candidates(name), services))
 	}
 
 	for name, err := range s.invalid {

@@ -30,12 +30,11 @@ type Store interface {
 
 // Config sets up a Directory.
 type Config struct {
-	Datacenter string // of this agent
-	Store      Store
-	View       *view.Store
-	Zones      []string         // of DNS, with the last dot
-	Now        func() time.Time // wall clock
-	Log        hclog.Logger
+	Store Store
+	View  *view.Store
+	Zones []string         // of DNS, with the last dot
+	Now   func() time.Time // wall clock
+	Log   hclog.Logger
 }
 
 // Directory reads the copies of other sites and the failover rules from the store, and gives
@@ -62,16 +61,16 @@ type Directory struct {
 // State has the sites together with the routes that were chosen for them, so that no route leads to
 // a site that has just become empty. It is immutable.
 type State struct {
-	Local *view.Snapshot
-	Sites []*Site // sorted by name
-	Rules failover.Rules
+	Datacenter string // of this agent
+	Local      *view.Snapshot
+	Sites      []*Site // sorted by name
+	Rules      failover.Rules
 	// Routes are by service in lower case. Other services are in this site.
 	Routes map[string]failover.Route
 	// Rev grows with each change apart from Local.
 	Rev uint64
 
-	datacenter string
-	invalid    map[string]error // why the entry of a rule cannot be read, by service
+	invalid map[string]error // why the entry of a rule cannot be read, by service
 }
 
 // Site returns a site, or nil.
@@ -140,7 +139,7 @@ func (d *Directory) refresh(local *view.Snapshot, rulesChanged bool) {
 		Local:      local,
 		Rules:      d.routes.rules,
 		Rev:        last.Rev,
-		datacenter: d.cfg.Datacenter,
+		Datacenter: d.cfg.View.Datacenter(),
 		invalid:    d.routes.invalid,
 	}
 
@@ -157,7 +156,8 @@ func (d *Directory) refresh(local *view.Snapshot, rulesChanged bool) {
 	d.state = next
 	d.due = earliest(d.due, due)
 
-	if rulesChanged || rerouted || !slices.Equal(next.Sites, last.Sites) {
+	renamed := next.Datacenter != last.Datacenter
+	if rulesChanged || rerouted || renamed || !slices.Equal(next.Sites, last.Sites) {
 		next.Rev++
 		close(d.changed)
 		d.changed = make(chan struct{})

@@ -85,7 +85,7 @@ func (s *Sync) found(req api.ClusterFoundRequest) (bool, error) {
 	}
 
 	// Only an invited agent whose store has never been complete waits for a founding.
-	clusterExists := func() bool { return !s.unfounded() }
+	clusterExists := func() bool { return !s.Unfounded() }
 
 	// The last host of a cluster would wait forever for seeds that are gone. -force ends that wait.
 	if clusterExists() && req.Force && !req.Restoring {
@@ -123,8 +123,8 @@ func (s *Sync) found(req api.ClusterFoundRequest) (bool, error) {
 	return true, nil
 }
 
-// unfounded reports whether only a complete store, or the operator, can make this one complete.
-func (s *Sync) unfounded() bool { return s.cfg.Invited != "" && s.identity.neverComplete.Load() }
+// Unfounded reports whether only a complete store, or the operator, can make this one complete.
+func (s *Sync) Unfounded() bool { return s.cfg.Invited != "" && s.identity.neverComplete.Load() }
 
 // hasCompletePeer reports whether a member is ready, so that this agent only has to fetch its
 // entries.

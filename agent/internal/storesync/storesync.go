@@ -105,7 +105,7 @@ func Start(ctx context.Context, cfg Config) *Sync {
 	s.readiness.full = s.identity.record.Full && stats.Size > stats.Limit
 	s.readiness.partialSource = s.identity.record.PartialSource
 	s.startedBlank = s.identity.kv.Blank()
-	if s.unfounded() {
+	if s.Unfounded() {
 		s.admission.RefuseWrites(errUnfounded)
 	}
 	const complete = false // each run must compare first
@@ -132,7 +132,7 @@ func (s *Sync) review(members []*view.Member, c *view.Confidence) {
 
 	s.mu.Lock()
 	store := s.readiness.observe(now, members, conflict)
-	store.Unfounded = s.unfounded()
+	store.Unfounded = s.Unfounded()
 	store.Behind = s.replicator.Behind()
 	stage := ready.Waits(now, members, search, store, c)
 	s.readiness.enter(stage)

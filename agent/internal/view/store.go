@@ -24,6 +24,8 @@ type Store struct {
 	filter   *filter   // see Only
 	external []*Member // sorted by name; immutable
 	suspects suspects
+
+	datacenter atomic.Value // a string
 }
 
 // NewStore returns a store with an empty snapshot of revision 0.
@@ -33,6 +35,15 @@ func NewStore(local string) *Store {
 	st.roster.Store(publishedAs(st.Load()))
 	return st
 }
+
+// Datacenter returns the name of this agent's site. It can change until the view is synced.
+func (st *Store) Datacenter() string {
+	name, _ := st.datacenter.Load().(string)
+	return name
+}
+
+// SetDatacenter sets the result of Datacenter. Readers notice that with the next snapshot.
+func (st *Store) SetDatacenter(name string) { st.datacenter.Store(name) }
 
 // SetAssessor sets the Assessor of all further snapshots. Call it before the first Publish.
 func (st *Store) SetAssessor(j Assessor) { st.assessor = j }

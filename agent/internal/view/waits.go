@@ -18,6 +18,7 @@ const (
 	WaitClock                    // a clock at which it accepts the entries of its cluster
 	WaitFounding                 // a member with a complete store, or an operator who founds the cluster
 	WaitEntries                  // the entries and services of its cluster
+	WaitSite                     // the name of its site
 	WaitMajority                 // the members that it has lost
 	WaitComparison               // a comparison of entries that succeeds
 	WaitDecision                 // an operator who chooses between two stores
@@ -44,6 +45,7 @@ var waitTable = [waitCount]struct {
 	WaitClock:        {"clock", unsynced},
 	WaitFounding:     {agentstatus.WaitFounding, unsynced},
 	WaitEntries:      {"entries", unsynced},
+	WaitSite:         {"site", unsynced},
 	WaitMajority:     {"majority", isolated},
 	WaitComparison:   {"comparison", isolated},
 	WaitDecision:     {"decision", unready},

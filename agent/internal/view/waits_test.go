@@ -7,7 +7,7 @@ import (
 
 func TestEffectOfEachWaitOnReaders(t *testing.T) {
 	t.Parallel()
-	incomplete := []Wait{WaitAcceptance, WaitSeeds, WaitSavedMembers, WaitClock, WaitFounding, WaitEntries}
+	incomplete := []Wait{WaitAcceptance, WaitSeeds, WaitSavedMembers, WaitClock, WaitFounding, WaitEntries, WaitSite}
 	isolating := []Wait{WaitMajority, WaitComparison}
 	for w := range waitCount {
 		var c Confidence

@@ -89,7 +89,7 @@ type PushPull struct {
 	Joining  bool          // the sender has left a cluster, and has not reached its seeds since
 	Stores   []string      // IDs of the entries of the sender's cluster
 	Shared   bool          // the sender's store has had a peer
-	Site     string        // the datacenter of the sender, which 'gossip join' gives to a new host
+	Site     string        // the datacenter of the sender, which a new host takes over
 	Stamp    lamport.Stamp // it covers all user events that the sender has seen
 }
 

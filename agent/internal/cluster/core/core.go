@@ -45,8 +45,8 @@ type Config struct {
 	Reconnect func(name string, addr netip.AddrPort)
 	// Stores returns wire.PushPull.Stores and Shared. It may be nil.
 	Stores func() (ids []string, shared bool)
-	// Site is wire.PushPull.Site.
-	Site string
+	// Site returns wire.PushPull.Site. It may be nil.
+	Site func() string
 	// Intent receives the join and leave intents that this agent sends or passes on. It may be nil.
 	Intent func(wire.Message)
 	// Exchanged is called after state was exchanged with another member. It may be nil.
@@ -164,7 +164,9 @@ func (c *Core) LocalState() []byte {
 	if c.cfg.Stores != nil {
 		msg.Stores, msg.Shared = c.cfg.Stores()
 	}
-	msg.Site = c.cfg.Site
+	if c.cfg.Site != nil {
+		msg.Site = c.cfg.Site()
+	}
 	return wire.Encode(msg)
 }
 

@@ -130,6 +130,9 @@ func (d *delegate) MergeRemoteState(buf []byte, join bool) {
 		d.cfg.Log.Error(err.Error())
 		return
 	}
+	if d.cfg.Site != nil {
+		d.cfg.Site(remote.Site)
+	}
 	d.cfg.Inbox.Post(state.RemoteState{State: remote, IgnoreOld: join && d.ignoreOld.Load() > 0})
 }
 

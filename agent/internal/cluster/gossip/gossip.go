@@ -123,6 +123,9 @@ type Config struct {
 	// Suspects receives the sorted names of the suspected members after each change. They include
 	// members that have failed since their suspicion. It must be quick, and may be nil.
 	Suspects func(names []string)
+	// Site receives wire.PushPull.Site of each exchange of state, before Inbox gets that state. It may
+	// be nil.
+	Site func(name string)
 	// Transport replaces UDP and TCP in tests; nil means the real network.
 	Transport Transport
 }

@@ -36,7 +36,7 @@ func (s *siteZones) update(state *sites.State) *zone.Sites {
 		return nil
 	}
 
-	out := &zone.Sites{Zones: map[string]*zone.Zone{}, Routes: map[string]zone.Route{}}
+	out := &zone.Sites{Own: state.Datacenter, Zones: map[string]*zone.Zone{}, Routes: map[string]zone.Route{}}
 	kept := map[string]*siteZone{}
 	for _, site := range state.Sites {
 		z := s.zones[site.Name]

@@ -48,7 +48,7 @@ func TestCachedCatalogIsForOneScopeAndSite(t *testing.T) {
 	}
 	f.sites.CatchUp()
 
-	s := New(Config{Datacenter: "dc1", Open: func(c access.Caller) Backend { return session{f.backend.As(c)} }})
+	s := New(Config{Datacenter: inDC1, Open: func(c access.Caller) Backend { return session{f.backend.As(c)} }})
 	web := &access.Scope{Services: []string{"web*"}}
 	db := &access.Scope{Services: []string{"db*"}}
 	for range 2 {

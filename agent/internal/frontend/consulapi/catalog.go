@@ -22,7 +22,7 @@ import (
 // Most clients follow a few services. So it has only the services that were asked for, until a client
 // asks for all, or for more than maxFollowed.
 type catalog struct {
-	datacenter string
+	datacenter func() string
 
 	mu              sync.Mutex
 	snap            *view.Snapshot
@@ -98,9 +98,10 @@ type instance struct {
 	checkCache checkCache
 }
 
-func newCatalog() *catalog {
+func newCatalog(datacenter func() string) *catalog {
 	now := newIndex(0)
 	return &catalog{
+		datacenter:      datacenter,
 		index:           now,
 		removalIndex:    now,
 		hostIndex:       now,
@@ -433,7 +434,7 @@ func (c *catalog) newHost(m *view.Member, mark view.Mark, old *host, index uint6
 			ID:              nodeID(m.Name),
 			Node:            m.Name,
 			Address:         addr.String(),
-			Datacenter:      c.datacenter,
+			Datacenter:      c.datacenter(),
 			TaggedAddresses: tagged,
 			Meta:            m.Tags,
 			CreateIndex:     create,

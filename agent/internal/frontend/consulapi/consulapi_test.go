@@ -113,11 +113,12 @@ func newFixture(t testing.TB) *fixture {
 	group := life.New(t.Context())
 	t.Cleanup(func() { _ = group.Stop(context.Background()) })
 	others := sites.Follow(group, sites.Config{Store: f.entries, View: f.view, Now: time.Now, Log: hclog.NewNullLogger()})
-	b := backend.New(t.Context(), backend.Config{Datacenter: "dc1", Sites: others, View: f.view, Entries: f.entries, Registry: services, Logs: logs.New(logs.Options{})})
+	f.view.SetDatacenter(inDC1())
+	b := backend.New(t.Context(), backend.Config{Sites: others, View: f.view, Entries: f.entries, Registry: services, Logs: logs.New(logs.Options{})})
 	f.sites = others
 	f.backend = b
 	open := func(access.Caller) Backend { return session{b.As(access.Caller{Level: access.Operate})} }
-	f.Server = New(Config{Open: open, DNSAddr: func() string { return "127.0.0.1:8600" }, Version: "1", Datacenter: "dc1"})
+	f.Server = New(Config{Open: open, DNSAddr: func() string { return "127.0.0.1:8600" }, Version: "1", Datacenter: inDC1})
 	f.member("n1", view.StatusAlive, nil)
 	return f
 }
@@ -465,7 +466,7 @@ func TestIsolated(t *testing.T) {
 			Marks:      view.NewMarks(map[string]view.Mark{"new": {Since: now, Held: isolated}, "old": {Since: now.Add(-time.Hour)}}),
 		}
 	}))
-	c := newCatalog()
+	c := newCatalog(inDC1)
 	c.follow("web")
 	members := []*view.Member{
 		{Name: "new", Status: view.StatusFailed, Tags: map[string]string{"role": "web"}},
@@ -525,8 +526,10 @@ func BenchmarkCatalog10000(b *testing.B) {
 	}
 	snap := store.Publish(members)
 	for b.Loop() {
-		c := newCatalog()
+		c := newCatalog(inDC1)
 		c.follow("web")
 		c.update(snap)
 	}
 }
+
+func inDC1() string { return "dc1" }

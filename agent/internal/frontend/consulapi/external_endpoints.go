@@ -144,7 +144,7 @@ func (c *catalog) externalHost(m *view.Member, old *host, index uint64) *host {
 			ID:          ext.ID,
 			Node:        m.Name,
 			Address:     ext.Address,
-			Datacenter:  c.datacenter,
+			Datacenter:  c.datacenter(),
 			Meta:        notNilMap(ext.Meta),
 			CreateIndex: index,
 			ModifyIndex: index,

@@ -35,7 +35,7 @@ func (s *Server) forCaller(scope *access.Scope, site string) *Server {
 		other := New(s.cfg)
 		other.root = s
 		if site != "" {
-			other.catalog.datacenter = site
+			other.catalog.datacenter = func() string { return site }
 		}
 		servers.byScope[key] = other
 	}

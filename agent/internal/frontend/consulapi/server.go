@@ -64,11 +64,12 @@ type Backend interface {
 // Config sets up a Server.
 type Config struct {
 	// Open returns the operations for a client.
-	Open       func(access.Caller) Backend
-	DNSAddr    func() string // nil, or the result "", means no DNS
-	Left       func()        // called when a client has made the agent leave; optional
-	Version    string        // of this program
-	Datacenter string
+	Open    func(access.Caller) Backend
+	DNSAddr func() string // nil, or the result "", means no DNS
+	Left    func()        // called when a client has made the agent leave; optional
+	Version string        // of this program
+	// Datacenter returns the name of this site, which is final once the view is synced. It may be nil.
+	Datacenter func() string
 }
 
 // Server answers requests. It needs memory only after the first one. Safe for concurrent use.
@@ -86,9 +87,11 @@ func New(cfg Config) *Server {
 	if cfg.DNSAddr == nil {
 		cfg.DNSAddr = func() string { return "" }
 	}
-	s := &Server{cfg: cfg, catalog: newCatalog(), encoders: make(chan struct{}, runtime.GOMAXPROCS(0))}
+	if cfg.Datacenter == nil {
+		cfg.Datacenter = func() string { return "" }
+	}
+	s := &Server{cfg: cfg, catalog: newCatalog(cfg.Datacenter), encoders: make(chan struct{}, runtime.GOMAXPROCS(0))}
 	s.root = s
-	s.catalog.datacenter = cfg.Datacenter
 	return s
 }
 
@@ -316,7 +319,7 @@ func (s *Server) answer(r *http.Request) (answer, error) {
 			&statusError{http.StatusMethodNotAllowed, "method " + r.Method + " not allowed"}
 	}
 
-	q, err := newQuery(r, arg, s.cfg.Datacenter)
+	q, err := newQuery(r, arg, s.cfg.Datacenter())
 	if err != nil {
 		return answer{}, err
 	}

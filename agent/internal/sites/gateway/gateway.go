@@ -38,10 +38,9 @@ type Store interface {
 
 // Config sets up a Gateway.
 type Config struct {
-	Self       string
-	Datacenter string
-	Store      Store
-	Directory  *sites.Directory
+	Self      string
+	Store     Store
+	Directory *sites.Directory
 	// Dial replaces the network; optional.
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
 	Now  func() time.Time // wall clock

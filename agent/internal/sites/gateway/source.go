@@ -185,8 +185,8 @@ func (l *link) dialHost(ctx context.Context, network, addr string) (conn net.Con
 // The answer comes on the same connection as the changes of the catalog, and after them. So it proves
 // that this gateway has all changes up to the time at which the ping was sent.
 func (l *link) ping(ctx context.Context, c *client.Client, s *source) error {
-	failovers := l.cfg.Directory.Load().RoutedTo(l.name)
-	req := api.SiteIdentityRequest{Datacenter: l.cfg.Datacenter, Failovers: api.ListOf(failovers...)}
+	state := l.cfg.Directory.Load()
+	req := api.SiteIdentityRequest{Datacenter: state.Datacenter, Failovers: api.ListOf(state.RoutedTo(l.name)...)}
 	if len(req.Failovers.All()) > api.MaxReportedFailovers {
 		req.Failovers = api.ListOf(api.AnyService)
 	}

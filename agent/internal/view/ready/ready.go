@@ -74,6 +74,8 @@ type Search struct {
 	LostAt   time.Time
 	// Predecessor is the address of another agent with the same name, whose end this agent waits for.
 	Predecessor netip.AddrPort
+	// SiteUnknown means that the agent takes the name of its site from its cluster, and has not got it yet.
+	SiteUnknown bool
 }
 
 // NameTaken is the reason of an agent with a Predecessor.
@@ -180,6 +182,12 @@ func Waits(now time.Time, members []*view.Member, s Search, st Store, c *view.Co
 	}
 	if st.Conflict != nil {
 		c.Await(view.WaitDecision, st.Conflict.Error())
+	}
+
+	// The name usually arrives with the first members, so it is no reason while these are missing.
+	if s.SiteUnknown && c.Synced {
+		c.Await(view.WaitSite, "no member has sent it the name of its site; "+
+			"if that lasts, set datacenter, and restart the agent")
 	}
 	return st.Stage
 }

@@ -51,6 +51,8 @@ func TestWaits(t *testing.T) {
 		"a founder is joined":             {search: synced, store: Store{Stage: Founder, Peers: 1, Missing: 1}, stage: Founder},
 		"by a large store":                {search: synced, store: Store{Stage: Founder, Peers: 1, Missing: 1, Behind: true}, want: "entries", stage: Founder},
 		"a founder joins":                 {search: joining, store: Store{Stage: Founder, Peers: 1, Missing: 1}, want: "entries"},
+		"its site has no name yet":        {search: Search{Synced: true, SiteUnknown: true}, store: whole, want: "site", stage: Complete},
+		"the name comes with the members": {search: Search{Synced: true, SiteUnknown: true}, store: Store{Unfounded: true}, want: "founding"},
 		"the clock is behind":             {search: synced, store: Store{Lack: ErrClock}, want: "clock"},
 		"isolated":                        {search: synced, store: whole, isolated: true, want: "majority", stage: Complete},
 		"isolated for long":               {search: synced, store: whole, isolated: true, remaining: true, stage: Complete},
