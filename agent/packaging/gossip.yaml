@@ -25,6 +25,7 @@ contents:
   - {src: ../../agent/packaging/gossip-pre-stop.generator, dst: /usr/lib/systemd/system-generators/gossip-pre-stop}
   - {src: ../../agent/packaging/gossip-containers.service, dst: /usr/lib/systemd/system/gossip-containers.service}
   - {src: ../../agent/packaging/gossip-names.service, dst: /usr/lib/systemd/system/gossip-names.service}
+  - {src: ../../agent/packaging/gossip-dns-follow.service, dst: /usr/lib/systemd/system/gossip-dns-follow.service}
   - {src: ../../agent/packaging/gossip-names.conf, dst: /usr/lib/systemd/system/docker.service.d/gossip-names.conf}
   - {src: ../../agent/packaging/gossip-names.sh, dst: /usr/libexec/gossip/names}
   - {src: ../../agent/packaging/handlers.conf, dst: /usr/share/gossip/handlers.conf}

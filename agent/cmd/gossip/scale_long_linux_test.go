@@ -133,7 +133,7 @@ var notScaled = map[string][]string{
 	},
 	"acts on the files or the resolver of its own host": {
 		"agent", "init", "reload", "service init", "service install", "service keygen",
-		"resolve", "dns check", "dns snippet",
+		"resolve", "dns check", "dns follow", "dns snippet",
 	},
 	"needs the Docker or systemd of its own host": {
 		"containers ls", "containers off", "containers on", "containers watch",

@@ -64,14 +64,22 @@ func resolverUnit(ctx context.Context, cfg config.Config) (string, error) {
 
 // loopbackDNS returns the first loopback address with a fixed port at which the agent serves DNS.
 func loopbackDNS(cfg config.Config) (netip.AddrPort, error) {
+	addrs := loopbackDNSAddrs(cfg)
+	if len(addrs) == 0 {
+		return netip.AddrPort{}, errors.New("-dns needs a loopback address in dns_addr")
+	}
+	return addrs[0], nil
+}
+
+func loopbackDNSAddrs(cfg config.Config) (addrs []netip.AddrPort) {
 	for _, text := range config.SplitDNSAddr(cfg.DNSAddr) {
 		text, _ = config.ExpandDNSAddr(text)
 		text, _ = config.Reachable(text)
 		if addr, err := netip.ParseAddrPort(text); err == nil && addr.Addr().IsLoopback() && addr.Port() != 0 {
-			return addr, nil
+			addrs = append(addrs, addr)
 		}
 	}
-	return netip.AddrPort{}, errors.New("-dns needs a loopback address in dns_addr")
+	return addrs
 }
 
 // forwardDNS installs and tests the unit. It keeps one that the operator has written.

@@ -47,7 +47,7 @@ var unprivileged = []string{
 
 // privilegedForms are the exceptions among the commands in unprivileged.
 var privilegedForms = []string{
-	"gossip doctor -report", "gossip members rm", "gossip sites accept", "gossip sites rm",
+	"gossip dns follow", "gossip doctor -report", "gossip members rm", "gossip sites accept", "gossip sites rm",
 }
 
 func requiresPrivileges(line string) bool {

@@ -196,13 +196,24 @@ func (c *cluster) bootThroughVPN() {
 
 // movedDNSPort changes the port of the agent, as in the move from Consul.
 func (c *cluster) movedDNSPort() {
-	const status = "gossip status -fail-on resolver-misconfigured"
-	for _, change := range []string{`echo 'dns_addr = "127.0.0.1:18600"' | sudo tee`, "sudo rm"} {
+	const resolves = "gossip status && sudo resolvectl flush-caches && getent hosts web-1.node.gossip"
+	changes := []string{`echo 'dns_addr = "127.0.0.1:18600"' | sudo tee`, "sudo rm"}
+	for _, change := range changes {
 		c.run(edge, change+" /etc/gossip/agent.d/port.hcl; sudo systemctl restart gossip")
-		c.await(edge, "! "+status, "the resolver asks 127.0.0.1:")
-		c.run(edge, "sudo gossip join -dns "+c.secret)
-		c.await(edge, status+" && getent hosts web-1.node.gossip", "10.0.0.11")
+		c.await(edge, resolves, "10.0.0.11")
+		c.run(edge, "sudo systemctl restart systemd-resolved")
+		c.await(edge, resolves, "10.0.0.11")
 	}
+
+	// Without the unit that follows, status fails, and names the remedy.
+	c.run(edge, "sudo systemctl mask gossip-dns-follow")
+	for _, change := range changes {
+		c.run(edge, change+" /etc/gossip/agent.d/port.hcl; sudo systemctl restart gossip")
+		c.await(edge, "! gossip status", "sudo gossip dns follow")
+		c.run(edge, "sudo gossip dns follow")
+		c.await(edge, resolves, "10.0.0.11")
+	}
+	c.run(edge, "sudo systemctl unmask gossip-dns-follow")
 }
 
 // agentOfTagsStopsAtOnce has a host whose only drain is the end of its agent.

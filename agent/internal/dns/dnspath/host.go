@@ -86,10 +86,11 @@ func LinkServers(ctx context.Context, link string) (servers []string) {
 	return servers
 }
 
-// HasZone reports whether a server answers for a zone, even if only with SERVFAIL.
+// HasZone reports whether a server answers for a zone, even if only with SERVFAIL. A server that
+// forwards unknown names denies the zone instead of refusing it.
 func HasZone(ctx context.Context, server, zone string) bool {
 	answer, err := dnsclient.Lookup(ctx, server, zone, "SOA")
-	return err == nil && answer.Rcode != "REFUSED"
+	return err == nil && answer.Rcode != "REFUSED" && answer.Rcode != "NXDOMAIN"
 }
 
 // parseGlobal reads the output of 'resolvectl dns': a line "Global: SERVER ..." and one "Link N
