@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -15,13 +14,18 @@ import (
 // DefaultDatacenter is Consul's default, which most of its clients expect.
 const DefaultDatacenter = "dc1"
 
-var datacenterName = regexp.MustCompile(`^[a-z0-9][a-z0-9_-]*$`)
+// isSiteLabel reports whether a name has the length and the characters of a site's name.
+func isSiteLabel(name string) bool {
+	const alphanumeric = "abcdefghijklmnopqrstuvwxyz0123456789"
+	return name != "" && len(name) <= 63 &&
+		strings.Contains(alphanumeric, name[:1]) && strings.Trim(name, alphanumeric+"_-") == ""
+}
 
 // CheckDatacenter accepts the names that can be the label of a site in DNS names.
 func CheckDatacenter(name string) error {
 	reserved := []string{"addr", "dc", "node", "ns", "query", "service", "status", "tag"}
 	switch {
-	case len(name) > 63 || !datacenterName.MatchString(name): // a count in the expression would take 40 KiB
+	case !isSiteLabel(name):
 		return fmt.Errorf("%q must have 1 to 63 letters, digits, dashes and underscores, and begin with a letter or digit", name)
 	case slices.Contains(reserved, name), strings.HasPrefix(name, "ns-"):
 		return fmt.Errorf("%q has another meaning in DNS names", name)
