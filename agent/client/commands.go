@@ -179,15 +179,19 @@ func (c *Client) ListKeys(ctx context.Context) (api.KeyResponse, error) {
 
 // Serf agents do not have the following commands. They return ErrUnsupported and close the connection.
 
-// EventReceipts sends a user event and waits for its results on the members, at most req.Wait. The
+// EventReceipts sends a user event and waits for its results on the members, as req.Wait says. The
 // agent does not handle other requests of this Client in the meantime.
 func (c *Client) EventReceipts(ctx context.Context, req api.EventReceiptsRequest) (api.EventReceiptsResponse, error) {
 	if req.Wait <= 0 {
 		req.Wait = api.DefaultReceiptWait
 	}
 	if _, ok := ctx.Deadline(); !ok {
+		longest := req.Wait
+		if req.RenewWait {
+			longest = api.MaxEventWait
+		}
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, req.Wait+c.timeout)
+		ctx, cancel = context.WithTimeout(ctx, longest+c.timeout)
 		defer cancel()
 	}
 	return call[api.EventReceiptsResponse](ctx, c, api.CommandEventReceipts, req)

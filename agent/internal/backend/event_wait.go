@@ -41,8 +41,10 @@ func (b *Backend) followEvent(
 	if wait <= 0 {
 		wait = api.DefaultReceiptWait
 	}
-	ctx, cancel := context.WithTimeout(request, min(wait, api.MaxReceiptWait))
+	ctx, cancel := context.WithTimeout(request, api.MaxEventWait)
 	defer cancel()
+	timeout := time.AfterFunc(wait, cancel)
+	defer timeout.Stop()
 	stop := context.AfterFunc(b.life, cancel) // also end when the agent stops
 	defer stop()
 
@@ -90,6 +92,9 @@ func (b *Backend) followEvent(
 		} else if r.Status != before {
 			report(*r)
 		}
+		if final && req.RenewWait {
+			timeout.Reset(wait)
+		}
 		return final
 	})
 	for _, i := range timedOut {
@@ -97,6 +102,7 @@ func (b *Backend) followEvent(
 	}
 
 	resp.Took = api.Duration(time.Since(start))
+	resp.Stopped = len(timedOut) > 0 && b.life.Err() != nil
 	for _, r := range resp.Receipts {
 		resp.OK = resp.OK && r.Acceptable()
 	}

@@ -64,6 +64,7 @@ func (l *StringList) Set(v string) error {
 type optionalDuration struct {
 	d     time.Duration // 0 if the flag is not given
 	alone time.Duration // what the flag means without a value
+	limit time.Duration
 }
 
 func (o *optionalDuration) String() string { return "" }
@@ -84,8 +85,8 @@ func (o *optionalDuration) Set(v string) error {
 		return nil
 	}
 	d, err := time.ParseDuration(v)
-	if err != nil || d <= 0 || d > api.MaxReceiptWait {
-		return fmt.Errorf("want a duration above 0 and up to %v, such as 30s", api.MaxReceiptWait)
+	if err != nil || d <= 0 || d > o.limit {
+		return fmt.Errorf("want a duration above 0 and up to %v, such as 30s", o.limit)
 	}
 	o.d = d
 	return nil
@@ -99,9 +100,14 @@ func CheckWait(wait time.Duration, name, what string) error {
 	return nil
 }
 
-// WaitFlag defines -wait, whose value is optional. Without the flag, the duration is 0.
-func WaitFlag(fs *flag.FlagSet) *time.Duration {
-	o := &optionalDuration{alone: api.DefaultReceiptWait}
+// WaitFlag defines -wait for an entry. Its value is optional. Without the flag, the duration is 0.
+func WaitFlag(fs *flag.FlagSet) *time.Duration { return waitFlag(fs, api.MaxReceiptWait) }
+
+// EventWaitFlag is WaitFlag for an event.
+func EventWaitFlag(fs *flag.FlagSet) *time.Duration { return waitFlag(fs, api.MaxEventWait) }
+
+func waitFlag(fs *flag.FlagSet, limit time.Duration) *time.Duration {
+	o := &optionalDuration{alone: api.DefaultReceiptWait, limit: limit}
 	fs.Var(o, "wait", "wait for the results of all members, and show them; without a TIME, at most 10s")
 	return &o.d
 }
