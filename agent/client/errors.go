@@ -15,6 +15,12 @@ var (
 	// ErrUnsupported is in the RemoteError of an agent that does not know the command: a Serf
 	// agent, or a gossip agent from before that command. The agent then closes the connection.
 	ErrUnsupported = errors.New("the agent does not know the command")
+	// ErrSSHPortClosed is in the error of an ssh whose host refuses the connection, to the SSH server or
+	// to the agent.
+	ErrSSHPortClosed = errors.New("the host refuses the connection")
+	// ErrSSHLogin is in the error of an ssh that has failed neither at a closed port nor at an
+	// unreachable host, as after a refused login or host key.
+	ErrSSHLogin = errors.New("ssh cannot log in")
 )
 
 // RemoteError is an error that the agent returned. errors.Is finds the api.ProtocolError constants

@@ -201,7 +201,7 @@ func startSSH(args []string) (*sshConn, error) {
 	// When ssh exits, record why, and only then end the output, so that Read can report the cause.
 	c.running.Go(func() {
 		if err := cmd.Wait(); err != nil && ctx.Err() == nil {
-			c.failure = fmt.Errorf("ssh failed: %s", cmp.Or(c.messages.String(), err.Error()))
+			c.failure = newSSHError(cmp.Or(c.messages.String(), err.Error()))
 		}
 		_ = sshEnd.Close()
 	})

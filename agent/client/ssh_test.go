@@ -67,6 +67,27 @@ func TestSSHLoginFails(t *testing.T) {
 	}
 }
 
+func TestKindOfAnSSHFailure(t *testing.T) {
+	for message, want := range map[string]error{
+		"ci@edge: Permission denied (publickey).":                     ErrSSHLogin,
+		"Host key verification failed.":                               ErrSSHLogin,
+		"channel 0: open failed: administratively prohibited":         ErrSSHLogin,
+		"a proxy command with its own words":                          ErrSSHLogin,
+		"ssh: connect to host edge port 22: Connection refused":       ErrSSHPortClosed,
+		"channel 0: open failed: connect failed: Connection refused":  ErrSSHPortClosed,
+		"ssh: connect to host edge port 22: Connection timed out":     nil,
+		"channel 0: open failed: connect failed: No route to host":    nil,
+		"ssh: Could not resolve hostname edge: No such host is known": nil,
+	} {
+		_, err := Dial(t.Context(), standInSSH(t, "echo '"+message+"' >&2; exit 255"))
+		for _, kind := range []error{ErrSSHLogin, ErrSSHPortClosed} {
+			if err == nil || errors.Is(err, kind) != errors.Is(want, kind) {
+				t.Errorf("%s: got %v, want the kind %v", message, err, want)
+			}
+		}
+	}
+}
+
 func TestSSHOutlivesDialAndFailsLater(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	c, err := Dial(ctx, standInSSH(t, "greet; request; echo Broken pipe >&2; exit 255"))
