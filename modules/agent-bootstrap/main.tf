@@ -16,12 +16,18 @@ locals {
     snapshot_path      = "${var.state_dir}/snapshot"
     keyring_file       = var.encrypted == true ? "${var.state_dir}/keyring" : null
     leave_on_terminate = true
+    admin_group        = var.restrict_users == true ? var.user : null
+    default_level      = var.restrict_users == true ? "discover" : null
+    cluster_tokens     = var.restrict_users == true ? true : null
   }, var.settings) : key => value if value != null && try(length(value) > 0, true) }
 
   # Unlike local.settings, this is known in the plan if a seed is not.
   given = [for key, value in merge(var.settings) : key if value != null]
 
   has_key = local.has_invitation || var.invitation_file != null || length(setintersection(local.given, ["invitation_file", "encrypt_key", "keyring_file"])) > 0
+
+  # admin_group does not count: with only that setting, other users still read all values.
+  has_user_level = length(setintersection(local.given, ["default_level", "rpc_auth"])) > 0
 
   config = jsonencode(local.settings)
 
@@ -47,11 +53,4 @@ locals {
       ["systemctl", "enable", "--now", "gossip.service"],
     ])
   })}"
-}
-
-check "access_rules" {
-  assert {
-    condition     = length(setintersection(local.given, ["admin_group", "default_level", "rpc_auth"])) > 0
-    error_message = "agent-bootstrap sets no access rules: each user of the machine can read all entries and publish any service. Use the module host, or add to settings: admin_group = \"${var.user}\", default_level = \"discover\", cluster_tokens = true. Both change the user data, which can replace machines."
-  }
 }

@@ -63,6 +63,12 @@ variable "encrypted" {
   default     = null
 }
 
+variable "restrict_users" {
+  description = "Whether only root and the group of `user` may read values and make changes without a token. Required unless `settings` has default_level or rpc_auth."
+  type        = bool
+  default     = null
+}
+
 variable "settings" {
   description = "Other settings of the agent. They override the variables above."
   type        = any

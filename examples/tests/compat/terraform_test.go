@@ -177,6 +177,11 @@ func TestCloudInit(t *testing.T) {
 			write(t, dir, name, read(t, own("testdata", name)))
 		}
 		write(t, dir, "custom_override.tf", `module "custom" { start_limit = true }`)
+		if b == tree { // the upgrade step
+			for _, name := range []string{"defaults", "custom", "invited", "invited_by_file"} {
+				write(t, dir, name+"_users_override.tf", fmt.Sprintf("module %q { restrict_users = false }", name))
+			}
+		}
 		b.terraform(t, dir, "get").ok(t)
 		b.terraform(t, dir, "apply", "-auto-approve").ok(t)
 		for name, output := range decode[map[string]struct{ Value object }](t, b.terraform(t, dir, "output", "-json").ok(t, "#cloud-config")) {

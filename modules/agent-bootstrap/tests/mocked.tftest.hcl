@@ -12,7 +12,7 @@ run "renders" {
     retry_join       = ["10.0.0.2", "10.0.0.3:7946"]
     tags             = { role = "web" }
     encrypted        = true
-    settings         = { log_level = "warn", admin_group = "gossip" }
+    settings         = { log_level = "warn", default_level = "none" }
     install_commands = [["install", "/mnt/gossip", "/usr/local/bin/gossip"]]
   }
 
@@ -125,7 +125,51 @@ run "no_access_rules" {
     settings = { log_level = "warn", rpc_auth = null }
   }
 
-  expect_failures = [check.access_rules]
+  expect_failures = [output.cloud_init]
+}
+
+run "only_admin_group" {
+  command = plan
+
+  variables {
+    settings = { admin_group = "gossip" }
+  }
+
+  expect_failures = [output.cloud_init]
+}
+
+run "no_access_rules_by_choice" {
+  command = plan
+
+  variables {
+    settings       = {}
+    restrict_users = false
+  }
+
+  assert {
+    condition     = output.agent_config == jsonencode({ leave_on_terminate = true, snapshot_path = "/var/lib/gossip/snapshot" })
+    error_message = "the user data of existing machines has changed"
+  }
+}
+
+run "restrict_users" {
+  command = plan
+
+  variables {
+    settings       = {}
+    user           = "agent"
+    restrict_users = true
+  }
+
+  assert {
+    condition     = jsondecode(output.agent_config).default_level == "discover" && jsondecode(output.agent_config).admin_group == "agent"
+    error_message = "other users can read values, or the group of the agent cannot"
+  }
+
+  assert {
+    condition     = jsondecode(output.agent_config).cluster_tokens
+    error_message = "other users cannot use the tokens of the cluster"
+  }
 }
 
 run "never_gives_up" {

@@ -23,7 +23,7 @@ func TestAgentBootstrapForReal(t *testing.T) {
 	w := module(t, "agent-bootstrap")
 	settings := `-var=settings={node_name="second",bind="127.0.0.1:0",rpc_addr="127.0.0.1:0",snapshot_path="` + filepath.Join(t.TempDir(), "snapshot") + `"}`
 	w.Run(t, "apply", "-auto-approve", `-var=retry_join=["`+first.GossipAddr()+`"]`, `-var=tags={"svc:web"="8080"}`, settings,
-		"-var=encrypted=false")
+		"-var=encrypted=false", "-var=restrict_users=false")
 	var config map[string]any
 	text := w.Run(t, "output", "-raw", "agent_config")
 	if err := json.Unmarshal([]byte(text), &config); err != nil {

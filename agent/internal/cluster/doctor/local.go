@@ -82,7 +82,7 @@ func (l *Local) Examine(others []Member) []api.Finding {
 			Level:  api.LevelWarn,
 			Code:   codes.OpenAccess,
 			Text:   "every user of this host can start handlers on all members",
-			Remedy: "set admin_group (Linux), or set default_level to read and use tokens",
+			Remedy: "set default_level to discover, and use tokens or admin_group (Linux)",
 		})
 	}
 
