@@ -77,6 +77,7 @@ func TestImportsFromAgent(t *testing.T) {
 		agent + "/x/buildinfo", agent + "/x/format", agent + "/x/gate", agent + "/x/guard",
 		agent + "/x/invitation", agent + "/x/safefile", agent + "/x/textfile",
 		agent + "/x/failing", agent + "/x/hostwait", agent + "/x/suggest",
+		agent + "/x/entrykey", agent + "/x/errno", agent + "/x/eventsize",
 	}
 	for _, p := range list(t, module+"/...") {
 		for _, path := range p.Imports {

@@ -130,11 +130,13 @@ func TestAccEntryHandover(t *testing.T) {
 	c := agenttest.Dial(t, a)
 	before := entryConfig(a, "k", "value = \"v\"\n  overwrite = true\n  lifecycle { create_before_destroy = true }")
 	renamed := strings.Replace(entryConfig(a, "k", `value = "w"`), `"e"`, `"renamed"`, 1)
+	const moved = "moved {\n  from = gossip_entry.e\n  to = gossip_entry.renamed\n}\n"
 	apply(t,
 		resource.TestStep{Config: before},
 		resource.TestStep{Config: before, Taint: []string{entryAddress}, Check: hasEntry(t, c, "k", "v")},
 		resource.TestStep{Config: entryConfig(a, "k", `value = "v"`)},
-		resource.TestStep{Config: renamed, Check: hasEntry(t, c, "k", "w")},
+		resource.TestStep{Config: renamed, ExpectError: saying("and creates another")},
+		resource.TestStep{Config: renamed + moved, Check: hasEntry(t, c, "k", "w")},
 		// Two resources have the entry, as after an interrupted apply. Then one of them is destroyed.
 		resource.TestStep{Config: renamed + "resource \"gossip_entry\" \"twin\" {\n  key = \"k\"\n  value = \"w\"\n  overwrite = true\n}\n"},
 		resource.TestStep{Config: renamed, Check: hasEntry(t, c, "k", "w")},

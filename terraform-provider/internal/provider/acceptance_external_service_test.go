@@ -21,7 +21,10 @@ func TestAccExternalService(t *testing.T) {
 	t.Parallel()
 	a := agenttest.Start(t, "external-1", nil)
 	c := agenttest.Dial(t, a)
-	const address = "gossip_external_service.db"
+	const (
+		address = "gossip_external_service.db"
+		moved   = "moved {\n  from = " + address + "\n  to = gossip_external_service.renamed\n}\n"
+	)
 	config := func(label, node, arguments string) string {
 		return fmt.Sprintf("provider \"gossip\" {\n  address = %q\n}\nresource \"gossip_external_service\" %q {\n"+
 			"  node = %q\n  name = \"db\"\n  address = \"db.invalid\"\n  %s\n}\n", a.RPCAddr(), label, node, arguments)
@@ -66,7 +69,8 @@ func TestAccExternalService(t *testing.T) {
 			PreConfig: func() { must(c.ExternalDeregister(t.Context(), api.ExternalDeregisterRequest{Node: "rds"})) },
 			Config:    nulls, ConfigPlanChecks: planned(plancheck.ResourceActionCreate, address), Check: has(registered),
 		},
-		resource.TestStep{Config: config("renamed", "rds", "service_tags = []"), Check: has("db.invalid 0 100 [] map[]")},
+		resource.TestStep{Config: config("renamed", "rds", ""), ExpectError: saying("and creates another")},
+		resource.TestStep{Config: config("renamed", "rds", "service_tags = []") + moved, Check: has("db.invalid 0 100 [] map[]")},
 	)
 	if err := has("")(nil); err != nil {
 		t.Error("after destroy:", err)

@@ -27,7 +27,7 @@ func newEventAction() action.Action {
 		stringvalidator.ConflictsWith(path.MatchRoot("payload_base64")))
 	attributes["coalesce"] = optionalBool(descCoalesce)
 	attributes["wait_timeout"] = optionalString("How long to wait for receipts, as `wait.timeout` of the resource. "+
-		"Without it, the action waits up to 5 minutes. It fails if a live member does not handle the event, or if no "+
+		"Without it, the action waits up to 5 minutes for the next result of a member. It fails if a live member does not handle the event, or if no "+
 		"member has a handler. With `0s`, it neither waits nor requires a handler.", validate.Duration(0))
 
 	return &agentAction[eventActionModel]{

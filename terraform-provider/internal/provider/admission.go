@@ -17,6 +17,10 @@ import (
 // not ended. Call it only before the first change: a later wait would hide that the change has missed
 // the cluster.
 func (sh *shared) admit(ctx context.Context, required session.Requirement) error {
+	if required != session.RequireKeyring { // a data source asks for the keyring, also in a plan
+		sh.applying.Store(true)
+	}
+
 	lone, err := sh.agent.AwaitSynced(ctx, required)
 	switch {
 	case err != nil, required == session.RequireKeyring:

@@ -59,7 +59,7 @@ func TestDeployLife(t *testing.T) {
 	down := d
 	down.addr = loopback.Addr(t)
 	down.configure("v2", "")
-	d.expect(applyNow, "No changes", "Warning: The deploy could not be read")
+	d.expect("plan", "1 to change", "Warning: The deploy could not be read")
 	down.configure("v3", `timeouts = { update = "1s" }`)
 	d.expect(applyNow, "Error: The result of the deploy is not known")
 	d.configure("v3", "")

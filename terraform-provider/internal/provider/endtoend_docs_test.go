@@ -152,6 +152,16 @@ func TestActionExamplesRepeatFailures(t *testing.T) {
 	}
 }
 
+// The manual forbids secrets in entries, because each member can read them.
+func TestNoExampleStoresASecretInAnEntry(t *testing.T) {
+	t.Parallel()
+	text, err := os.ReadFile("../../examples/resources/gossip_entry/resource.tf")
+	succeeds(t, err)
+	if found := regexp.MustCompile(`(?i)password|token|secret`).Find(text); found != nil {
+		t.Errorf("the example has a %s", found)
+	}
+}
+
 // Each example on the pages is valid, except those that need Terraform 1.14.
 func TestProviderExamples(t *testing.T) {
 	t.Parallel()

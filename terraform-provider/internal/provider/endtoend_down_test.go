@@ -36,13 +36,14 @@ func TestAgentDown(t *testing.T) {
 	}{
 		{"data.gossip_members.m", "plan", refresh, "Check that the agent is running"},
 		{"data.gossip_members.m", "plan", asItIs, "Check that the agent is running"},
-		{"gossip_key.k", "plan", refresh, ""},
+		{"gossip_key.k", "plan", refresh, "-refresh=false"},
+		{"gossip_key.k", "plan", asItIs, ""},
 		{"gossip_key.k", "destroy", asItIs, "Check that the agent is running"},
-		{"gossip_tags.t", "plan", refresh, ""},
+		{"gossip_tags.t", "plan", refresh, "-refresh=false"},
 		{"gossip_tags.t", "destroy", asItIs, "Check that the agent is running"},
-		{"gossip_primary_key.p", "plan", refresh, ""},
+		{"gossip_primary_key.p", "plan", refresh, "-refresh=false"}, // it depends on the key
 		{"gossip_primary_key.p", "plan", asItIs, ""},
-		{"gossip_primary_key.p", "destroy", refresh, ""},
+		{"gossip_primary_key.p", "destroy", asItIs, ""},
 		{"gossip_event.e", "plan", refresh, ""},
 		{"gossip_event.e", "destroy", refresh, ""},
 		{"gossip_query.q", "plan", refresh, ""},

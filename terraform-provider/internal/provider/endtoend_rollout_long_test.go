@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 
 	"github.com/gossip/gossip/agent/agenttest"
@@ -33,6 +32,7 @@ func TestEntryRolloutFails(t *testing.T) {
 
 	r.expect(applyNow+" -refresh-only", `"v1" -> "theirs"`)
 	r.configure("renamed", "bad", "")
+	r.Write(t, "moved.tf", "moved {\nfrom = gossip_entry.e\nto = gossip_entry.renamed\n}")
 	r.expect(applyNow, "Error: The rollout was rolled back")
 	r.has("theirs", "v1 v1 bad v1 theirs theirs bad theirs")
 }
@@ -94,19 +94,21 @@ func TestEntryRolloutReverted(t *testing.T) {
 	}
 }
 
+// The provider cannot refuse a rename to a key that only the apply knows.
 func TestEntryRenameWarns(t *testing.T) {
 	t.Parallel()
-	const warning = `This plan may delete the entry "release"`
 	r := newRelease(t)
 	r.plain("e", "v1", "")
 	r.expect(applyNow, "1 added")
-	r.Write(t, "more.tf", `resource "terraform_data" "migration" {}`)
-	r.plain("renamed", "v1", "depends_on = [terraform_data.migration]")
-	r.expect("plan -parallelism=1", warning, "`moved`")
-	r.Write(t, "moved.tf", "moved {\nfrom = gossip_entry.e\nto = gossip_entry.renamed\n}")
-	if out := r.Run(t, "plan"); strings.Contains(out, warning) {
-		t.Error(out)
-	}
+	r.Write(t, "main.tf", source+fmt.Sprintf(`
+provider "gossip" { address = %q }
+resource "terraform_data" "key" { input = "release" }
+resource "gossip_entry" "renamed" {
+  key   = terraform_data.key.output
+  value = "v1"
+}
+`, r.addr))
+	r.expect("plan -parallelism=1", `This plan may delete the entry "release"`, "`moved`")
 }
 
 func TestEntryProtected(t *testing.T) {

@@ -4,6 +4,7 @@ package provider
 
 import (
 	"crypto/ed25519"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -24,7 +25,9 @@ import (
 // sshHost is an SSH server that forwards each channel to one agent, and a configuration for the real ssh.
 type sshHost struct {
 	logins, open atomic.Int64
-	dir          string // has the program ssh, which uses that configuration, and the folder tmp
+	denies       atomic.Bool // it refuses each login
+	portClosed   atomic.Bool // it answers as if the agent were stopped
+	dir          string      // has the program ssh, which uses that configuration, and the folder tmp
 }
 
 func startSSHHost(t *testing.T, target, moreConfig string) *sshHost {
@@ -35,10 +38,20 @@ func startSSHHost(t *testing.T, target, moreConfig string) *sshHost {
 	}
 	key, err := ssh.NewSignerFromKey(ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize)))
 	succeeds(t, err)
-	config := &ssh.ServerConfig{NoClientAuth: true}
+	h := &sshHost{}
+	denied := errors.New("denied")
+	config := &ssh.ServerConfig{
+		NoClientAuth: true,
+		NoClientAuthCallback: func(ssh.ConnMetadata) (*ssh.Permissions, error) {
+			if h.denies.Load() {
+				return nil, denied
+			}
+			return &ssh.Permissions{}, nil
+		},
+		PasswordCallback: func(ssh.ConnMetadata, []byte) (*ssh.Permissions, error) { return nil, denied },
+	}
 	config.AddHostKey(key)
 
-	h := &sshHost{}
 	address := serveTCP(t, func(conn net.Conn) {
 		_, channels, requests, err := ssh.NewServerConn(conn, config)
 		if err != nil {
@@ -49,7 +62,9 @@ func startSSHHost(t *testing.T, target, moreConfig string) *sshHost {
 		defer h.open.Add(-1)
 		go ssh.DiscardRequests(requests)
 		for request := range channels {
-			if channel, requests, err := request.Accept(); err == nil {
+			if h.portClosed.Load() {
+				_ = request.Reject(ssh.ConnectionFailed, "Connection refused")
+			} else if channel, requests, err := request.Accept(); err == nil {
 				go ssh.DiscardRequests(requests)
 				go forward(channel, target, io.Discard)
 			}

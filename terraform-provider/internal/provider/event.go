@@ -16,6 +16,7 @@ import (
 	"github.com/hashicorp/terraform-plugin-framework/types"
 
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/x/eventsize"
 	"github.com/gossip/gossip/agent/x/suggest"
 	"github.com/gossip/gossip/terraform-provider/internal/session"
 	"github.com/gossip/gossip/terraform-provider/internal/validate"
@@ -26,7 +27,8 @@ import (
 const (
 	defaultEventTimeout = 30 * time.Second
 	defaultReceiptWait  = 30 * time.Second
-	// handlerWait is how long an event without the argument wait waits for its handlers.
+	// handlerWait is how long an event without the argument wait waits for the next result of a member.
+	// Members may take turns, so a limit for all of them would fail each large enough fleet.
 	handlerWait = 5 * time.Minute
 	// briefWait is how long to look for failed handlers if they cause only a warning.
 	briefWait = 5 * time.Second
@@ -84,8 +86,8 @@ func (sh *shared) checkEvent(a eventArguments, diags *diag.Diagnostics) {
 		addError(diags, "The payload is not valid", err)
 		return
 	}
-	if size := int64(len(event.Name) + len(event.Payload)); size > sh.eventSizeLimit {
-		diags.AddError("The event is too large", fmt.Sprintf("Name and payload have %d bytes, but agents accept "+
+	if size := int64(eventsize.Encoded(len(event.Name), len(event.Payload))); size > sh.eventSizeLimit {
+		diags.AddError("The event is too large", fmt.Sprintf("With its encoding, the event has %d bytes, but agents accept "+
 			"at most %d. Send a reference to the data instead. If the agents have a higher user_event_size_limit, "+
 			"set `event_size_limit` in the provider block to the same value.", size, sh.eventSizeLimit))
 	}
@@ -102,7 +104,7 @@ func (m *receiptsModel) limit() time.Duration {
 	if m == nil {
 		return 0
 	}
-	return min(duration(m.Timeout, defaultReceiptWait), api.MaxReceiptWait)
+	return min(duration(m.Timeout, defaultReceiptWait), api.MaxEventWait)
 }
 
 // skipped reports whether the argument turns the wait off. m may be nil.
@@ -123,6 +125,7 @@ func (sh *shared) fire(ctx context.Context, timeout time.Duration, event firing,
 	switch {
 	case wait == nil:
 		event.Wait = handlerWait
+		event.RenewWait = true
 		node, receipts, err = sh.fireAnyway(ctx, timeout, event)
 		if err != nil || len(receipts.Receipts) == 0 {
 			return node, receipts, err
@@ -149,13 +152,18 @@ type fireFunc func(context.Context, api.EventReceiptsRequest) (node string, _ ap
 func (f firing) send(
 	ctx context.Context, timeout time.Duration, fire fireFunc,
 ) (string, api.EventReceiptsResponse, error) {
+	if f.RenewWait { // only the session knows how long the members can take
+		return fire(session.RetryFor(ctx, timeout+f.Wait), f.EventReceiptsRequest)
+	}
+
 	ctx, cancel := operation(ctx, timeout+f.Wait)
 	defer cancel()
 	return fire(ctx, f.EventReceiptsRequest)
 }
 
 // fireAnyway fires an event, and returns the receipts that it can get. If these were required, no event
-// could restart the agent, or reach the last hosts of a cluster whose other members are down.
+// could restart the agent, or reach the last hosts of a cluster whose other members are down. But an
+// event that no other member can have got fails with a [*session.AloneError].
 func (sh *shared) fireAnyway(ctx context.Context, timeout time.Duration, event firing) (
 	string, api.EventReceiptsResponse, error,
 ) {
@@ -255,7 +263,8 @@ func checkReceipts(response api.EventReceiptsResponse, accepted int64) error {
 	return nil
 }
 
-// checkByDefault is checkReceipts for an event without the argument wait, which has waited up to limit.
+// checkByDefault is checkReceipts for an event without the argument wait, which has waited up to limit
+// for each result.
 // A handler may restart its agent, so results that a restart has lost are no failure. A member that is
 // down may have the only handler, and would run it once for each repeated apply when it returns.
 func checkByDefault(response api.EventReceiptsResponse, limit time.Duration) error {
@@ -263,8 +272,10 @@ func checkByDefault(response api.EventReceiptsResponse, limit time.Duration) err
 		return errNoHandler
 	}
 
-	// An agent that stops answers early, with the receipts that it has so far.
-	stopped := time.Duration(response.Took) < limit-time.Second && slices.ContainsFunc(response.Receipts, isOnlySlow)
+	// An agent that stops answers early, with the receipts that it has so far. One of 0.11.0 does not
+	// say so, but it does not renew the wait either.
+	early := response.Stopped || time.Duration(response.Took) < limit-time.Second
+	stopped := early && slices.ContainsFunc(response.Receipts, isOnlySlow)
 	members := len(response.Receipts)
 	response.Receipts = slices.DeleteFunc(slices.Clone(response.Receipts), func(r api.EventReceipt) bool {
 		unfinished := isOnlySlow(r) || r.Status == api.ReceiptMissing || r.Status == api.ReceiptSilent
@@ -310,9 +321,14 @@ func addFireError(diags *diag.Diagnostics, event, next string, err error) {
 	detail := explain(err)
 	var (
 		receipts *receiptsError
+		alone    *session.AloneError
 		failure  *session.Error
 	)
 	switch {
+	case errors.As(err, &alone):
+		summary = fmt.Sprintf("The event %q was fired, but has reached no other member", event)
+		detail += "\n\n" + adviceAlone + " If the event is meant only for this host, set `wait = { timeout = \"0s\" }`, " +
+			"or `wait_timeout = \"0s\"` in an action."
 	case errors.As(err, &receipts):
 		summary = fmt.Sprintf("The event %q was fired, but members did not handle it", event)
 		detail += "\n\n" + adviceWhy

@@ -48,6 +48,11 @@ func TestEventWithoutWait(t *testing.T) {
 	answers := func(status string) func(*fakeAgent) {
 		return func(a *fakeAgent) { a.BecomeOurs(api.EventReceipt{Node: "n2", Status: status}) }
 	}
+	unfounded := func(a *fakeAgent) {
+		a.BecomeOurs()
+		a.SetStat("view", "synced", "false")
+		a.SetStat(api.StatsWaits, "founding", "it was invited")
+	}
 	for name, tc := range map[string]struct {
 		prepare func(*fakeAgent)
 		fails   bool
@@ -61,13 +66,18 @@ func TestEventWithoutWait(t *testing.T) {
 		"replaced":    {prepare: answers(api.ReceiptSuperseded), says: "n2: a newer event"},
 		"left":        {prepare: answers(api.ReceiptGone), says: "n2: left"},
 		"died":        {prepare: answers(api.ReceiptDied), says: "n2: restarted or failed"},
-		"isolated":    {prepare: func(a *fakeAgent) { a.BecomeOurs(); a.Fail(api.CommandEventReceipts, "isolated") }, says: "isolated", plain: 1},
+		"a minority":  {prepare: func(a *fakeAgent) { isolate(a); listPeers(a, "failed") }, says: "may not have reached", plain: 1},
 		"restarted":   {prepare: func(a *fakeAgent) { a.BecomeOurs(); a.Drop(api.CommandEventReceipts, 2) }, says: "closed the connection"},
-		"not founded": {prepare: func(a *fakeAgent) {
-			a.BecomeOurs()
-			a.SetStat("view", "synced", "false")
-			a.SetStat(api.StatsWaits, "founding", "it was invited")
-		}, says: "has not joined", plain: 1},
+		"not founded": {prepare: func(a *fakeAgent) { unfounded(a); listPeers(a, "alive") }, says: "may not have reached", plain: 1},
+
+		"isolated":      {prepare: isolate, fails: true, says: "force-leave", plain: 1},
+		"not joined":    {prepare: unfounded, fails: true, says: "reached no other member", plain: 1},
+		"isolated Serf": {prepare: losePeers, fails: true, says: "web-2 (failed)", plain: 1},
+		"isolated meanwhile": {prepare: func(a *fakeAgent) {
+			answers(api.ReceiptDied)(a)
+			a.SetStat("view", "isolated", "true")
+			losePeers(a)
+		}, fails: true, says: "reached no other member"},
 
 		"silent":     {prepare: answers(api.ReceiptSilent), fails: true, says: "n2: did not respond"},
 		"missing":    {prepare: answers(api.ReceiptMissing), fails: true, says: "n2: did not receive"},
@@ -106,6 +116,21 @@ func TestAgentStopsDuringTheWait(t *testing.T) {
 		}
 		if err := checkByDefault(response, 5*time.Minute); (err != nil) != fails {
 			t.Errorf("%s: got %v", other, err)
+		}
+	}
+}
+
+// After renewals, the wait has taken longer than its limit, whether it has ended early or not.
+func TestEndOfARenewedWait(t *testing.T) {
+	t.Parallel()
+	for _, stopped := range []bool{false, true} {
+		response := api.EventReceiptsResponse{
+			Took:     api.Duration(6 * time.Minute),
+			Stopped:  stopped,
+			Receipts: []api.EventReceipt{{Node: "n1", Status: api.ReceiptRunning}, {Node: "n2", Status: api.ReceiptOK}},
+		}
+		if err := checkByDefault(response, 5*time.Minute); (err == nil) != stopped {
+			t.Errorf("the agent has stopped: %t, got %v", stopped, err)
 		}
 	}
 }
@@ -192,11 +217,12 @@ func TestOnlySlow(t *testing.T) {
 func TestEventWaitTime(t *testing.T) {
 	t.Parallel()
 	for arguments, want := range map[string]time.Duration{
-		``:                          5 * time.Minute,
-		`"wait": {}`:                30 * time.Second,
-		`"wait": {"timeout": "1h"}`: 10 * time.Minute,
+		``:                           5 * time.Minute,
+		`"wait": {}`:                 30 * time.Second,
+		`"wait": {"timeout": "3h"}`:  3 * time.Hour,
+		`"wait": {"timeout": "25h"}`: 24 * time.Hour,
 		`"gate": {"query": "q", "check_handlers": true}`:                            time.Minute,
-		`"gate": {"query": "q", "check_handlers": true, "timeout": "1h"}`:           10 * time.Minute,
+		`"gate": {"query": "q", "check_handlers": true, "timeout": "1h"}`:           time.Hour,
 		`"gate": {"query": "q", "check_handlers": true}, "wait": {"timeout": "7s"}`: 7 * time.Second,
 	} {
 		agent, c := newEventCore(t)
@@ -205,6 +231,9 @@ func TestEventWaitTime(t *testing.T) {
 		c.applies(toCreate, deployWith(arguments))
 		if got := agent.Requests().Waits; !slices.Equal(got, []time.Duration{want}) {
 			t.Errorf("%s: the waits are %v, want %s", arguments, got, want)
+		}
+		if renewed := agent.Requests().Renewed; renewed != (arguments == "") {
+			t.Errorf("%s: the wait is renewed: %t", arguments, renewed)
 		}
 	}
 }

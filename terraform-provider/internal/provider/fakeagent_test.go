@@ -62,6 +62,7 @@ type fakeAgent struct {
 type fakeRequests struct {
 	Events     []api.EventRequest
 	Waits      []time.Duration // for the receipts of events
+	Renewed    bool            // the last of these waits begins again with each result
 	Joins      []api.JoinRequest
 	Queries    []api.QueryRequest
 	Forced     []api.ForceLeaveRequest
@@ -340,8 +341,13 @@ func (a *fakeAgent) answer(command string, dec *codec.Decoder, authed *bool) (st
 			text = string(api.ErrUnsupportedCommand)
 			break
 		}
+		if text != "" {
+			body = api.EventReceiptsResponse{} // an agent refuses before it sends the event
+			break
+		}
 		a.requests.Events = append(a.requests.Events, api.EventRequest{Name: r.Name, Payload: r.Payload, Coalesce: r.Coalesce})
 		a.requests.Waits = append(a.requests.Waits, r.Wait)
+		a.requests.Renewed = r.RenewWait
 		failed := slices.ContainsFunc(a.receipts, func(r api.EventReceipt) bool { return !r.Acceptable() })
 		body = api.EventReceiptsResponse{
 			OK: !failed, LTime: uint64(len(a.requests.Events)), Receipts: a.receipts, Took: api.Duration(r.Wait),

@@ -248,7 +248,7 @@ func (m *gateModel) fireForReceipts(ctx context.Context, sh *shared, timeout tim
 	string, api.EventReceiptsResponse, error,
 ) {
 	waiting := event
-	waiting.Wait = min(duration(m.Timeout, defaultGateTimeout), api.MaxReceiptWait)
+	waiting.Wait = min(duration(m.Timeout, defaultGateTimeout), api.MaxEventWait)
 	if known(m.Query) && m.CheckHandlers.IsNull() {
 		return sh.fireAnyway(ctx, timeout, waiting)
 	}

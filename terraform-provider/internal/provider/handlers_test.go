@@ -60,26 +60,32 @@ func TestEventAwaitsALongHandler(t *testing.T) {
 	c.has(attributes{"receipts.web-1": "no-handler", "receipts.web-2": "ok"})
 }
 
-// The agents stop without leaving, just before the event. With one survivor, that agent is isolated at
-// the second event.
-func TestEventBesideDeadMembers(t *testing.T) {
+// An agent stops without leaving, just before the first event.
+func TestEventBesideADeadMember(t *testing.T) {
 	t.Parallel()
-	for _, survivors := range []int{1, 2} {
-		t.Run(fmt.Sprint(survivors), func(t *testing.T) {
-			t.Parallel()
-			log := filepath.Join(t.TempDir(), "log")
-			agents := startHandlers(t, "user:deploy=cat >>"+log, "", "")
-			for _, a := range agents[survivors:] {
-				agenttest.Stop(t, a)
-			}
+	log := filepath.Join(t.TempDir(), "log")
+	agents := startHandlers(t, "user:deploy=cat >>"+log, "", "")
+	agenttest.Stop(t, agents[2])
 
-			c := newCore(t, "gossip_event", agents[0].RPCAddr())
-			c.applies(toCreate, deployWith(`"payload": "v1"`))
-			agenttest.WaitMembers(t, agents[0], 3-survivors, "failed")
-			c.applies(toReplace, deployWith(`"payload": "v2"`))
-			awaitContents(t, log, "v1\nv2\n")
-		})
-	}
+	c := newCore(t, "gossip_event", agents[0].RPCAddr())
+	c.applies(toCreate, deployWith(`"payload": "v1"`))
+	agenttest.WaitMembers(t, agents[0], 1, "failed")
+	c.applies(toReplace, deployWith(`"payload": "v2"`))
+	awaitContents(t, log, "v1\nv2\n")
+}
+
+// The last host still runs the event. The apply fails until the others are removed.
+func TestEventOfTheLastHost(t *testing.T) {
+	t.Parallel()
+	log := filepath.Join(t.TempDir(), "log")
+	agents := startThreeHosts(t, "user:deploy=cat >>"+log)
+	loseOthers(t, agents)
+
+	c := newCore(t, "gossip_event", agents[0].RPCAddr())
+	c.applyFails(deployWith(`"payload": "v1"`), "force-leave")
+	awaitContents(t, log, "v1\n")
+	forgetOthers(t, agents)
+	c.applies(toReplace, deployWith(`"payload": "v1"`))
 }
 
 // A member that is down runs the event when it returns, once for each apply that has fired it.

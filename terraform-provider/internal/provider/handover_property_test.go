@@ -51,7 +51,7 @@ var resourceKinds = map[string]resourceKind{
 			}
 			return checkEntry(t, c, strconv.Itoa(object), want)
 		},
-		refusals: []string{"already exists"},
+		refusals: []string{"already exists", "and creates another"},
 	},
 	"gossip_key": {
 		objects: 2,

@@ -20,7 +20,8 @@ import (
 // block must follow them all.
 //
 // An apply plans each change again, just before it makes it. So the same rule holds there, for blocks
-// that the plan has seen too late, as with -parallelism=1.
+// that the plan has seen too late, as with -parallelism=1. By then the machines exist, and nothing else
+// would join them. So the apply joins first, and fails afterwards.
 
 // defaultJoinGrace is how long the plan of a join stays open for blocks that Terraform starts beside it.
 const defaultJoinGrace = time.Second
@@ -48,6 +49,10 @@ var joinNeeds = map[string]joinNeed{
 const adviceForSeveralJoins = "With several joins, `depends_on` must list every gossip_join of this provider block. " +
 	"If the joins are independent, give each, with its blocks, its own provider block with an alias"
 
+const adviceForEarlyBlocks = "Add `depends_on = [gossip_join.NAME]` to each of them. If this apply has created one already, " +
+	"also give the next apply `-replace` for it.\n\n" + adviceForSeveralJoins + ".\n\nIf the join must come after such a block, " +
+	"give that block a second provider block with an alias. To destroy without a change of the configuration, use `-refresh=false`"
+
 var errJoinPending = errors.New("a gossip_join of this provider block has not ended, so this block would miss its members; " +
 	"add `depends_on = [gossip_join.NAME]` to this block. " + adviceForSeveralJoins)
 
@@ -55,10 +60,13 @@ var errJoinPending = errors.New("a gossip_join of this provider block has not en
 type joinOrder struct {
 	grace time.Duration
 
-	mu      sync.Mutex
-	seen    map[string]joinNeed // by the kind of block
-	active  int                 // joins that are being planned or applied
-	pending bool                // a join is planned, or has failed
+	mu         sync.Mutex
+	seen       map[string]joinNeed // by the kind of block
+	active     int                 // joins that are being planned or applied
+	pending    bool                // a join is planned, or has failed
+	planned    int                 // joins whose plans have begun
+	inGrace    int                 // of these, the ones whose first grace has not ended
+	wroteAlone bool                // a block has changed the store of an agent without a cluster
 }
 
 // see records a new resource or an action, by its name without "gossip_".
@@ -80,11 +88,16 @@ func (r *resourceBase) seeCreation(req resource.ModifyPlanRequest) {
 	}
 }
 
-// mayStart returns an error while a join is due. Call it for a block that needs this join.
-func (o *joinOrder) mayStart() error {
+// hasJoin reports whether a join is planned, in progress, or has failed.
+func (o *joinOrder) hasJoin() bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if o.pending || o.active > 0 {
+	return o.pending || o.active > 0
+}
+
+// mayStart returns an error while a join is due. Call it for a block that needs this join.
+func (o *joinOrder) mayStart() error {
+	if o.hasJoin() {
 		return errJoinPending
 	}
 	return nil
@@ -95,7 +108,14 @@ func (o *joinOrder) mayWrite(lone bool) error {
 	if !lone {
 		return nil
 	}
-	return o.mayStart()
+
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.pending || o.active > 0 {
+		return errJoinPending
+	}
+	o.wroteAlone = true
+	return nil
 }
 
 // mayUseResult is called after a data source has read the cluster. If the agent was lone, the result
@@ -109,24 +129,80 @@ func (o *joinOrder) mayUseResult(lone bool) error {
 }
 
 // planJoin returns an error if a block has come before a planned join. first means that the agent may
-// have no cluster yet.
-func (o *joinOrder) planJoin(ctx context.Context, first bool) error {
+// have no cluster yet. In an apply, it leaves that error to applyJoin.
+func (o *joinOrder) planJoin(ctx context.Context, first bool, applying func() bool) error {
 	o.begin()
 	defer o.end(false) // the join stays pending
+	if applying() {
+		return nil
+	}
 
+	// Joins that begin together would also end together, before a block that waits for only one of them
+	// is planned. So the last one stays open for the blocks of the others.
+	if lastOfSeveral := o.awaitGrace(ctx); lastOfSeveral {
+		o.pause(ctx)
+	}
+	early := o.earlyBlocks(first)
+	if early == "" {
+		return nil
+	}
+
+	o.pause(ctx) // in an apply, the block that was just planned starts now
+	if applying() {
+		return nil
+	}
+	return fmt.Errorf("blocks of these kinds do not wait for this join, and would miss its members: %s. %s",
+		early, adviceForEarlyBlocks)
+}
+
+// awaitGrace waits for the grace of a join, and reports whether it is the last of several to end it.
+func (o *joinOrder) awaitGrace(ctx context.Context) (lastOfSeveral bool) {
+	o.mu.Lock()
+	o.planned++
+	o.inGrace++
+	o.mu.Unlock()
+
+	o.pause(ctx)
+
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.inGrace--
+	return o.planned > 1 && o.inGrace == 0
+}
+
+// pause gives Terraform the time to start the blocks that are ready.
+func (o *joinOrder) pause(ctx context.Context) {
 	select {
 	case <-ctx.Done():
 	case <-time.After(o.grace):
 	}
-	return o.check(first)
 }
 
-// applyJoin calls join, unless a block has come before it.
+// applyJoin calls join, and then returns an error if a block has come before it.
+//
+// The exception is a block that has written to an agent without a cluster. The join would spread that
+// write over the value that the cluster has, and no later apply could restore that value.
 func (o *joinOrder) applyJoin(first bool, join func() (ok bool)) error {
 	o.begin()
-	err := o.check(first)
-	o.end(err == nil && join())
-	return err
+	early := o.earlyBlocks(first)
+	if early != "" && o.hasWrittenAlone() {
+		o.end(false)
+		return fmt.Errorf("the agent has not joined, because blocks of these kinds have run before this join, and "+
+			"what they have written would replace values of the cluster: %s. %s", early, adviceForEarlyBlocks)
+	}
+
+	o.end(join())
+	if early != "" {
+		return fmt.Errorf("the join has run, but blocks of these kinds did not wait for it, and have missed its members: %s. %s",
+			early, adviceForEarlyBlocks)
+	}
+	return nil
+}
+
+func (o *joinOrder) hasWrittenAlone() bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.wroteAlone
 }
 
 func (o *joinOrder) begin() {
@@ -142,7 +218,9 @@ func (o *joinOrder) end(joined bool) {
 	o.pending = !joined
 }
 
-func (o *joinOrder) check(first bool) error {
+// earlyBlocks lists the kinds of blocks that were seen, although they need this join. It returns "" if
+// there are none.
+func (o *joinOrder) earlyBlocks(first bool) string {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	var early []string
@@ -151,14 +229,6 @@ func (o *joinOrder) check(first bool) error {
 			early = append(early, block)
 		}
 	}
-	if len(early) == 0 {
-		return nil
-	}
-
 	slices.Sort(early)
-	return fmt.Errorf("blocks of these kinds do not wait for this join, and would miss its members: %s. "+
-		"Add `depends_on = [gossip_join.NAME]` to each of them. If this apply has created one already, "+
-		"also give the next apply `-replace` for it.\n\n%s.\n\nIf the join must come after such a block, give that block a second "+
-		"provider block with an alias. To destroy without a change of the configuration, use `-refresh=false`",
-		strings.Join(early, ", "), adviceForSeveralJoins)
+	return strings.Join(early, ", ")
 }

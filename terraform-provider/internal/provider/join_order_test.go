@@ -4,11 +4,15 @@ import (
 	"fmt"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/hashicorp/terraform-plugin-go/tftypes"
 
 	"github.com/gossip/gossip/agent"
+	"github.com/gossip/gossip/agent/agenttest"
 	"github.com/gossip/gossip/agent/api"
 )
 
@@ -132,10 +136,80 @@ func TestEventBetweenTwoJoins(t *testing.T) {
 	wantOrderError(t, "the first join", first(), false)
 
 	_, event := run.plan("gossip_event", `"name": "deploy"`, object{})
-	ofJoin, _ := run.plan("gossip_join", peers, object{})
-	for _, errs := range []string{ofJoin, event()} {
+	_, second := run.plan("gossip_join", peers, object{})
+	for _, errs := range []string{event(), second()} {
 		wantError(t, errs, "every gossip_join")
 		wantError(t, errs, "its own provider block")
+	}
+}
+
+// The machines of the second join exist by now, and nothing else would join them.
+func TestApplyJoinsAfterAnEarlyEvent(t *testing.T) {
+	t.Parallel()
+	a := newFakeAgent(t, "n1", "")
+	run := newRun(t, a.Addr())
+	_, event := run.plan("gossip_event", `"name": "deploy"`, object{})
+	wantOrderError(t, "the event", event(), false)
+
+	errs, join := run.plan("gossip_join", onePeer, object{})
+	if errs != "" {
+		t.Fatal("the apply has skipped the join:", errs)
+	}
+	wantError(t, join(), "`-replace`")
+	wantJoins(t, a, 1)
+}
+
+// The join would spread the value of the lone agent over that of the cluster.
+func TestApplyDoesNotJoinAfterAnEarlyEntry(t *testing.T) {
+	t.Parallel()
+	a, peer := agenttest.Start(t, "n1", nil), agenttest.Start(t, "n2", nil)
+	cluster := agenttest.Dial(t, peer)
+	writeEntry(t, cluster, "k", "theirs")()
+	run := newRun(t, a.RPCAddr())
+	_, entry := run.plan("gossip_entry", `"key": "k", "value": "ours"`, object{})
+	wantOrderError(t, "the entry", entry(), false)
+
+	_, join := run.plan("gossip_join", fmt.Sprintf(`"peers": [%q]`, peer.GossipAddr()), object{})
+	wantError(t, join(), "the agent has not joined")
+	succeeds(t, checkEntry(t, cluster, "k", "theirs"))
+}
+
+// Terraform plans joins at once, and each event a moment after the joins that it depends on.
+func TestPlanSeesAnEventThatFollowsOnlyItsOwnJoin(t *testing.T) {
+	t.Parallel()
+	for name, tt := range map[string]struct {
+		joins []int // of each module
+		fails bool
+	}{
+		"two modules":               {[]int{1, 1}, true},
+		"two modules with for_each": {[]int{3, 2}, true},
+		"one module with for_each":  {[]int{30}, false},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			order := joinOrder{grace: defaultJoinGrace}
+			start := time.Now()
+			var failed atomic.Bool
+			var plan sync.WaitGroup
+			for _, instances := range tt.joins {
+				plan.Go(func() {
+					var joins sync.WaitGroup
+					for range instances {
+						joins.Go(func() {
+							if order.planJoin(t.Context(), true, func() bool { return false }) != nil {
+								failed.Store(true)
+							}
+						})
+					}
+					joins.Wait()
+					time.Sleep(50 * time.Millisecond)
+					order.see("event")
+				})
+			}
+			plan.Wait()
+			if took := time.Since(start); failed.Load() != tt.fails || took > 4*defaultJoinGrace {
+				t.Errorf("%s: the plan has failed: %t, after %v", name, failed.Load(), took)
+			}
+		})
 	}
 }
 

@@ -61,7 +61,7 @@ func deployRow(t *testing.T) outsideRow {
 			succeeds(t, err)
 			return status.Release
 		},
-		update: outcome{"error", "hotfix1"}, twice: outcome{"replaces the release", "v2"}, destroy: outcome{"", "hotfix2"},
+		update: outcome{"error", "hotfix1"}, twice: outcome{"error", "v1"}, destroy: outcome{"", "hotfix2"},
 	}
 }
 

@@ -186,7 +186,7 @@ func TestActionEvent(t *testing.T) {
 		t.Error(err)
 	}
 	_, complaint = s.invoke("gossip_event", map[string]tftypes.Value{"name": text("deploy"), "payload": text(strings.Repeat("x", 600))})
-	if !strings.Contains(complaint, "have 606 bytes, but agents accept at most 512") {
+	if !strings.Contains(complaint, "has 640 bytes, but agents accept at most 512") {
 		t.Errorf("too large an event: %q", complaint)
 	}
 	agent.BecomeOurs(api.EventReceipt{Node: "n2", Status: api.ReceiptMissing})

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/hashicorp/terraform-plugin-framework/diag"
+	"github.com/hashicorp/terraform-plugin-framework/path"
 	"github.com/hashicorp/terraform-plugin-framework/resource"
 
 	"github.com/gossip/gossip/terraform-provider/internal/session"
@@ -40,19 +41,37 @@ func (r *resourceBase) nodeGone(ctx context.Context, err error) bool {
 }
 
 // readFailed adds an error of Read, and reports whether there is one. If the address of the agent is
-// not known yet, the state is kept without an error. If the agent is down, it is kept with a warning,
-// because the apply may replace that host. An import has no state to keep.
+// not known yet, the state is kept without an error. If its host does not answer, the state is kept with
+// a warning, because the apply may replace that host. If the host answers, the cause may last for ever,
+// and each plan would report "No changes". An import has no state to keep.
 func readFailed(diags *diag.Diagnostics, summary string, err error, importing bool) bool {
 	switch {
 	case err == nil, errors.Is(err, session.ErrUnknownAddress):
 		// There is nothing to report.
-	case session.Unreachable(err) && !importing:
+	case importing, !session.Unreachable(err):
+		addError(diags, summary, err)
+	case session.HostSilent(err):
 		diags.AddWarning(summary, explain(err)+"\n\nTerraform keeps the last known state, which may differ from the "+
 			"cluster. A change of this resource waits for the agent. When the agent is back, plan again.")
 	default:
-		addError(diags, summary, err)
+		diags.AddError(summary, explain(err)+"\n\nTo plan with the last known state, as to replace this host, "+
+			"add `-refresh=false`.")
 	}
 	return err != nil
+}
+
+// markIfStopped precedes readFailed for a resource whose destroy needs no agent, and reports whether it
+// has handled err. A destroy begins with a refresh that the provider cannot tell from that of a plan, so
+// a stopped agent must not fail it. Instead, the attribute verified becomes false, and the plan shows
+// an update.
+func markIfStopped(ctx context.Context, resp *resource.ReadResponse, verified, summary string, err error, importing bool) bool {
+	if importing || !session.AgentStopped(err) {
+		return false
+	}
+	resp.Diagnostics.AddWarning(summary, explain(err)+"\n\nThe cluster may differ from the state, so the plan shows `"+
+		verified+"` as false. Its apply waits for the agent, and restores the configuration.")
+	resp.Diagnostics.Append(resp.State.SetAttribute(ctx, path.Root(verified), false)...)
+	return true
 }
 
 // operation returns the context of a change. Until the timeout, an unreachable agent is retried,

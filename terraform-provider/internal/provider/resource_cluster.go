@@ -189,7 +189,7 @@ func (r *clusterResource) Create(ctx context.Context, req resource.CreateRequest
 	}
 
 	plan.Founded = types.BoolValue(founded)
-	r.renames.applied(plan.asset())
+	r.applying.Store(true) // with create_before_destroy, the destroy that follows is no rename
 	resp.Diagnostics.Append(resp.State.Set(ctx, &plan)...)
 }
 

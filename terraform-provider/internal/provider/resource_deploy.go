@@ -49,6 +49,7 @@ type deployModel struct {
 	PauseAfter   types.Int64  `tfsdk:"pause_after"`
 	MaxErrors    types.String `tfsdk:"max_errors"`
 	Force        types.Bool   `tfsdk:"force"`
+	Overwrite    types.Bool   `tfsdk:"overwrite"`
 	MinHosts     types.Int64  `tfsdk:"min_hosts"`
 	WaitForHosts types.String `tfsdk:"wait_for_hosts"`
 	Timeouts     types.Object `tfsdk:"timeouts"`
@@ -79,6 +80,8 @@ func (r *deployResource) Schema(_ context.Context, _ resource.SchemaRequest, res
 			"HAProxy must count them. Defaults to `5%` where it does. `100%` accepts all failed requests, and needs no HAProxy."),
 		"force": optionalBool("Whether to override the guards that protect traffic and data, as `gossip deploy -force` does. " +
 			"A warning names each guard that applied. Defaults to `false`."),
+		"overwrite": optionalBool("Whether to deploy even if the cluster has another release that the plan did not show, as in " +
+			"a pipeline that keeps no state. A warning names that release. If `false`, this is an error. Defaults to `false`."),
 		"min_hosts": optionalCount("Number of hosts that must have the service before the first apply deploys. Hosts that "+
 			"come later install the release by themselves, and the apply does not check them. An update with fewer hosts only warns. "+
 			"Defaults to `1`.", 1),
@@ -107,7 +110,8 @@ func (r *deployResource) Schema(_ context.Context, _ resource.SchemaRequest, res
 		MarkdownDescription: "Deploys a release to the hosts of a service, as `gossip deploy` does. The apply succeeds only " +
 			"if each host that is up, and not in maintenance, has the release and passes its checks. After a failure, the " +
 			"hosts return to the previous release. If something else has deployed another release, or is deploying one, the " +
-			"next plan shows that, and its apply replaces it. If that happens after the plan, an update fails. Destroying " +
+			"next plan shows that, and its apply replaces it. If that happens after the plan, an update fails. Creating " +
+			"the resource fails if the cluster has another release: import it, or set `overwrite`. Destroying " +
 			"the resource changes nothing in the cluster." + descChoice,
 		Attributes: attributes,
 	}
@@ -160,7 +164,11 @@ func (r *deployResource) Create(ctx context.Context, req resource.CreateRequest,
 	}
 	request := plan.request()
 	request.MinHosts = int(plan.MinHosts.ValueInt64())
-	if r.deploy(ctx, &plan, request, "create", nil, &resp.Diagnostics) {
+
+	// The plan of a replacement has shown the release of the destroyed resource.
+	destroyed, _ := r.destroyedReleases.Load(request.Service)
+	shown, _ := destroyed.([]string)
+	if r.deploy(ctx, &plan, request, "create", shown, &resp.Diagnostics) {
 		resp.Diagnostics.Append(resp.State.Set(ctx, &plan)...)
 	}
 }
@@ -207,11 +215,12 @@ func pendingReleases(status api.DeployStatus) []string {
 
 // deploy deploys the release of the plan, and reports whether the hosts run it. It sets
 // plan.FilesID if that is unknown. action is "create" or "update". shown has the releases that the
-// plan has shown; if the cluster has yet another one, an update fails, and a creation warns.
+// plan has shown; if the cluster has yet another one, the deploy fails, unless it has overwrite.
 func (r *deployResource) deploy(
 	runCtx context.Context, plan *deployModel, req session.DeployRequest, action string, shown []string,
 	diags *diag.Diagnostics,
 ) bool {
+	r.applying.Store(true)
 	id, err := plan.addFiles(&req)
 	if err != nil {
 		addError(diags, "The files cannot be deployed", err)
@@ -225,8 +234,11 @@ func (r *deployResource) deploy(
 	ctx, cancel := operation(runCtx, timeout)
 	defer cancel()
 	expected := expectation{
-		object: fmt.Sprintf("the release of %q", req.Service),
-		create: action == "create",
+		object:    fmt.Sprintf("the release of %q", req.Service),
+		create:    action == "create",
+		overwrite: plan.Overwrite.ValueBool(),
+		remedy: fmt.Sprintf("To see the difference in a plan, import it: `terraform import gossip_deploy.NAME %s`. "+
+			"To deploy %s in its place, set `overwrite = true`", req.Service, req.Release),
 		values: append([]string{plan.releaseName()}, shown...),
 		diags:  diags,
 	}
@@ -314,7 +326,8 @@ func (r *deployResource) Read(ctx context.Context, req resource.ReadRequest, res
 		err = checkGuard(ctx, r.agent, membership.Guard{RefuseIsolated: true})
 	}
 	importing := state.Release.IsNull()
-	if readFailed(&resp.Diagnostics, "The deploy could not be read", err, importing) {
+	const summary = "The deploy could not be read"
+	if markIfStopped(ctx, resp, "complete", summary, err, importing) || readFailed(&resp.Diagnostics, summary, err, importing) {
 		return
 	}
 	if status.Release == "" {
@@ -341,7 +354,12 @@ func (r *deployResource) Read(ctx context.Context, req resource.ReadRequest, res
 }
 
 // Delete removes only the state. The hosts keep their release, and new hosts still get it.
-func (*deployResource) Delete(context.Context, resource.DeleteRequest, *resource.DeleteResponse) {}
+func (r *deployResource) Delete(ctx context.Context, req resource.DeleteRequest, resp *resource.DeleteResponse) {
+	var state deployModel
+	resp.Diagnostics.Append(req.State.Get(ctx, &state)...)
+	releases := append(loadPending(ctx, req.Private, &resp.Diagnostics), state.releaseName())
+	r.destroyedReleases.Store(state.Service.ValueString(), releases)
+}
 
 // ImportState imports a deploy by the name of its service.
 func (r *deployResource) ImportState(ctx context.Context, req resource.ImportStateRequest, resp *resource.ImportStateResponse) {

@@ -58,15 +58,57 @@ func TestDeployFollowsTheConfiguration(t *testing.T) {
 		t.Errorf("a service without a release is imported as %v, with the errors %q", got, errs)
 	}
 
-	// Without the agent, the state keeps its release.
-	c.address = loopback.Addr(t)
+	// Without the agent, the state keeps its release. If its host answers, the plan shows an update.
+	c.silence()
 	c.plans(noChange, releaseOf("v2", "0s"))
+	c.address = loopback.Addr(t)
+	c.settings = noRetries
+	c.plans(toUpdate, releaseOf("v2", "0s"))
 	c.applyFails(releaseOf("v3", "0s"), "Check that the agent is running")
 	c.has(attributes{"release": "v2"})
 
+	// When the agent is back, the update installs nothing.
+	actions := c.plans(toUpdate, releaseOf("v2", "0s"))
 	c.address = d.addr
+	if errs := c.applyPlan(actions); errs != "" {
+		t.Fatal(errs)
+	}
+
+	c.address = loopback.Addr(t)
 	c.destroys()
 	d.runsOnly("v2", "")
+}
+
+// The plan of a new resource does not show the release that the cluster runs.
+func TestNewDeployKeepsAnotherRelease(t *testing.T) {
+	t.Parallel()
+	d, c := deployWithCore(t)
+	d.register(d.agents[0])
+	d.register(d.agents[1])
+	const both = `, "min_hosts": 2`
+
+	// A first release that has failed is not in the way of its repair.
+	c.applyFails(releaseOf("bad", "0s")+both, "has not succeeded")
+	c.applies(toCreate, releaseOf("v7", "0s")+both)
+	d.runsOnly("v7", "bad v7 v7")
+
+	clear(c.state)
+	errs := c.applyPlan(c.plans(toCreate, releaseOf("v1", "0s")))
+	for _, want := range []string{"the cluster has v7", "terraform import gossip_deploy.NAME web", "`overwrite = true`"} {
+		wantError(t, errs, want)
+	}
+	c.applies(toCreate, releaseOf("v7", "0s"))
+	d.runsOnly("v7", "")
+
+	// The plan of a replacement does show it.
+	c.taint()
+	c.applies(toReplace, releaseOf("v8", "0s"))
+	d.runsOnly("v8", "v8 v8")
+
+	clear(c.state)
+	c.applies(toCreate, releaseOf("v9", "0s")+`, "overwrite": true`)
+	wantError(t, c.warnings.String(), "The cluster had v8")
+	d.runsOnly("v9", "v9 v9")
 }
 
 // After an interruption, the next apply completes the deploy, or returns to the earlier release.

@@ -64,7 +64,7 @@ func (m *entryModel) asset() asset {
 	if m.stays {
 		return asset{}
 	}
-	return asset{"entry", m.Key.ValueString()}
+	return asset{entryKind, m.Key.ValueString()}
 }
 
 func (r *entryResource) Schema(_ context.Context, _ resource.SchemaRequest, resp *resource.SchemaResponse) {
@@ -77,7 +77,7 @@ func (r *entryResource) Schema(_ context.Context, _ resource.SchemaRequest, resp
 		Attributes: map[string]schema.Attribute{
 			"key": schema.StringAttribute{
 				Required:            true,
-				MarkdownDescription: "Key, such as `app/nginx.conf`, of up to 512 bytes. Must not begin with `_`.",
+				MarkdownDescription: "Key, such as `app/nginx.conf`, of up to 512 bytes. Must not begin with `_`, and a new key not with `/`.",
 				Validators:          []validator.String{validate.EntryKey()},
 				PlanModifiers:       []planmodifier.String{stringplanmodifier.RequiresReplace()},
 			},
@@ -90,7 +90,7 @@ func (r *entryResource) Schema(_ context.Context, _ resource.SchemaRequest, resp
 				WriteOnly: true,
 				MarkdownDescription: "Value as text that is stored in neither plan nor state. Can be an " +
 					"ephemeral value. Requires `value_wo_version` and Terraform 1.11 or newer. All members " +
-					"of the cluster can read it.",
+					"of the cluster can read it, so do not use it for secrets.",
 				Validators: []validator.String{validate.EntryValue(), stringvalidator.AlsoRequires(path.MatchRoot("value_wo_version"))},
 			},
 			"value_wo_version": optionalString("Any text or number. Change it together with `value_wo` to "+
@@ -128,8 +128,8 @@ func (r *entryResource) ConfigValidators(context.Context) []resource.ConfigValid
 }
 
 // ModifyPlan plans the attributes version and complete. version becomes unknown if the apply may
-// write the entry, and complete is true if wait is set. ModifyPlan also warns if a rename of the
-// resource may delete the entry.
+// write the entry, and complete is true if wait is set. ModifyPlan also refuses a rename that would
+// delete the entry, and a change that would fail because the agent is alone.
 func (r *entryResource) ModifyPlan(ctx context.Context, req resource.ModifyPlanRequest, resp *resource.ModifyPlanResponse) {
 	r.seeCreation(req)
 	var plan, state entryModel
@@ -141,11 +141,15 @@ func (r *entryResource) ModifyPlan(ctx context.Context, req resource.ModifyPlanR
 
 	if req.Plan.Raw.IsNull() { // the resource is destroyed
 		r.planRemoval(ctx, resp, &state)
-		// planRemoval warns if this destroy is part of a rename, but it cannot see a new resource
+		if !state.stays {
+			r.refuseWhileAlone(ctx, &resp.Diagnostics)
+		}
+
+		// planRemoval fails if this destroy is part of a rename, but it cannot see a new resource
 		// in another provider block. An entry with the block rollout must not vanish unannounced,
 		// so its destroy always gets the warning.
 		if known(state.Rollout) && !state.stays {
-			state.asset().report(&resp.Diagnostics)
+			state.asset().warn(&resp.Diagnostics)
 		}
 		return
 	}
@@ -156,6 +160,7 @@ func (r *entryResource) ModifyPlan(ctx context.Context, req resource.ModifyPlanR
 	}
 
 	if req.State.Raw.IsNull() && known(plan.Key) {
+		r.checkNewKey(ctx, plan.Key.ValueString(), &resp.Diagnostics)
 		saveSuccessor(ctx, resp.Private, plan.Key.ValueString(), &resp.Diagnostics)
 	}
 
@@ -175,6 +180,9 @@ func (r *entryResource) ModifyPlan(ctx context.Context, req resource.ModifyPlanR
 	plan.Version = state.Version
 	if renew || uncopied || seen.Rollout != "" || !plan.sameValue(&state) {
 		plan.Version = types.Int64Unknown()
+	}
+	if plan.Version.IsUnknown() && !plan.forced() {
+		r.refuseWhileAlone(ctx, &resp.Diagnostics)
 	}
 
 	switch {
@@ -197,6 +205,12 @@ func (m *entryModel) sameValue(state *entryModel) bool {
 	return m.Value.Equal(state.Value) &&
 		m.ValueBase64.Equal(state.ValueBase64) &&
 		m.ValueWOVersion.Equal(state.ValueWOVersion)
+}
+
+// forced reports whether the block rollout has force, with which the operator overrides refusals.
+func (m *entryModel) forced() bool {
+	force, _ := m.Rollout.Attributes()["force"].(types.Bool)
+	return force.ValueBool()
 }
 
 // version returns the version of the entry, or 0 without one.
@@ -278,8 +292,7 @@ func (r *entryResource) apply(
 	failedBefore := state.Complete.Equal(types.BoolValue(false))
 	switch {
 	case change.uncopied != nil: // the state gets the version, or the next apply would report a conflict
-		diags.AddError(uncopiedSummary, sentence(printable(change.uncopied.Error()))+"\n\nApply again when the "+
-			"agent reaches other members.")
+		diags.AddError(uncopiedSummary, sentence(printable(change.uncopied.Error()))+"\n\n"+adviceAlone+" Then apply again.")
 	case change.waitsForAll:
 		plan.Complete = types.BoolValue(change.awaitAll(ctx, waitLimit))
 	case !known(plan.Wait) && (written || failedBefore):
@@ -361,9 +374,7 @@ func (r *entryResource) Read(ctx context.Context, req resource.ReadRequest, resp
 	rollout := r.reviewRollouts(ctx, entry, &resp.Diagnostics)
 	seen := entryObservation{Protected: entry.Protected, Rollout: rollout}
 	seen.save(ctx, resp.Private, &resp.Diagnostics)
-	// An apply that ends during a rename leaves two resources with this entry. Record that case.
-	sharing := state.object(r.agent).Read(ctx)
-	saveSharing(ctx, resp.Private, sharing, &resp.Diagnostics)
+	r.recordSharing(ctx, resp, &state)
 	resp.Diagnostics.Append(resp.State.Set(ctx, &state)...)
 }
 

@@ -86,6 +86,31 @@ func TestEntryConflict(t *testing.T) {
 	succeeds(t, checkEntry(t, other, "k", "mine 3"))
 }
 
+// Consul's clients would not find the key. One that exists stays usable in each way.
+func TestKeyWithALeadingSlash(t *testing.T) {
+	t.Parallel()
+	other, c := newEntryCore(t)
+	value := func(v string) string { return fmt.Sprintf(`"key": "/shop/x", "value": %q`, v) }
+	c.planFails(value("1"), `use the key "shop/x"`)
+	c.applies(toCreate, `"key": "shop/x", "value": "1"`)
+	c.planFails(value("1"), `use the key "shop/x"`)
+
+	writeEntry(t, other, "/shop/x", "1")()
+	imported, errs := c.tryImport("/shop/x")
+	if errs != "" {
+		t.Fatal(errs)
+	}
+	c.state["this"] = imported
+	c.applies(noChange, value("1"))
+	c.applies(toUpdate, value("2"))
+	c.taint()
+	c.applies(toReplace, value("3"))
+	clear(c.state)
+	c.applies(toCreate, value("4")+`, "overwrite": true`)
+	c.destroys()
+	succeeds(t, checkEntry(t, other, "/shop/x", ""))
+}
+
 // A destroy would delete an adopted entry, so an equal value is a conflict, too.
 func TestEntryWithAnEqualValueIsNotAdopted(t *testing.T) {
 	t.Parallel()

@@ -2,6 +2,7 @@ package provider
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -76,11 +77,12 @@ func (r *eventResource) Schema(_ context.Context, _ resource.SchemaRequest, resp
 	}
 	attributes["triggers"] = optionalMap("Any values. If one changes, the event is fired again.")
 	attributes["wait"] = optionalObject("Changes the wait for receipts: which members received the event, and whether "+
-		"their handlers succeeded. Without `wait` and `gate`, the apply waits up to 5 minutes. It fails if a live member "+
-		"does not handle the event, or if no member has a handler. With `wait`, it also fails if a member fails or "+
+		"their handlers succeeded. Without `wait` and `gate`, the apply waits up to 5 minutes for the next result "+
+		"of a member. It fails if a live member does not handle the event, if no member has a handler, or if the agent "+
+		"is isolated and reaches no other member. With `wait`, it also fails if a member fails or "+
 		"restarts in the meantime, and neither an isolated agent nor a Serf agent fires the event. "+
 		"Members that run Serf send no receipts and are ignored.", map[string]schema.Attribute{
-		"timeout": optionalDuration("Maximum time to wait for receipts. Defaults to `30s`; at most `10m`. With `0s`, "+
+		"timeout": optionalDuration("Maximum time to wait for receipts. Defaults to `30s`; at most `24h`. With `0s`, "+
 			"any agent fires the event, and the apply neither waits nor requires a handler.", 0),
 		"accept_failures": optionalCount("Number of members that may miss the event or fail to handle it. "+
 			"A warning names them. Defaults to `0`.", 0),
@@ -138,7 +140,9 @@ func (r *eventResource) ModifyPlan(ctx context.Context, req resource.ModifyPlanR
 		return
 	}
 
-	r.checkEvent(config.arguments(), &resp.Diagnostics)
+	if req.State.Raw.IsNull() { // also for a replacement; an event that was fired is not sent again
+		r.checkEvent(config.arguments(), &resp.Diagnostics)
+	}
 	if known(config.OnDestroy) {
 		var last destroyEventModel
 		resp.Diagnostics.Append(config.OnDestroy.As(ctx, &last, objectOptions)...)
@@ -290,7 +294,10 @@ func (r *eventResource) Delete(ctx context.Context, req resource.DeleteRequest, 
 		},
 		diags: &resp.Diagnostics,
 	}
-	if _, err := r.fireAndWarn(ctx, objectDuration(state.Timeouts, "delete", defaultEventTimeout), event); err != nil {
+	_, err := r.fireAndWarn(ctx, objectDuration(state.Timeouts, "delete", defaultEventTimeout), event)
+	if _, alone := errors.AsType[*session.AloneError](err); alone { // the same destroy may have removed the others
+		resp.Diagnostics.AddWarning(fmt.Sprintf("The event %q of on_destroy has reached no other member", event.Name), explain(err))
+	} else if err != nil {
 		resp.Diagnostics.AddError(fmt.Sprintf("The event %q of on_destroy could not be fired", last.Name.ValueString()), explain(err)+
 			"\n\nTo skip the event, remove `on_destroy` and apply, or remove the resource from "+
 			"the state with `terraform state rm`.")

@@ -161,11 +161,11 @@ func TestEventRefusesArguments(t *testing.T) {
 	}
 }
 
-// A plan rejects an event whose name and payload exceed the limit of the provider block.
+// A plan rejects an event whose message exceeds the limit of the provider block.
 func TestEventSizeLimit(t *testing.T) {
 	t.Parallel()
 	_, c := newEventCore(t)
-	largest := strings.Repeat("x", 512-len("deploy"))
+	largest := strings.Repeat("x", 478-len("deploy"))
 	c.plans(toCreate, deployWith(`"payload": "`+largest+`"`))
 
 	large := largest + "x"
@@ -174,12 +174,17 @@ func TestEventSizeLimit(t *testing.T) {
 		`"payload_base64": "` + base64.StdEncoding.EncodeToString([]byte(large)) + `"`,
 		`"payload_wo": "` + large + `", "payload_wo_version": "1"`,
 	} {
-		c.planFails(deployWith(payload), "have 513 bytes, but agents accept at most 512")
+		c.planFails(deployWith(payload), "has 513 bytes, but agents accept at most 512")
 	}
 
 	c.settings = `"event_size_limit": 1024`
 	c.applies(toCreate, deployWith(`"payload": "`+large+`"`))
 	c.has(attributes{"payload": large})
+
+	// An event that was fired is no reason to fail later plans.
+	c.settings = ""
+	c.plans(noChange, deployWith(`"payload": "`+large+`"`))
+	c.planFails(deployWith(`"payload": "`+large+`x"`), "has 514 bytes")
 }
 
 func TestEventNeedsNoAgentOnceFired(t *testing.T) {
@@ -260,7 +265,7 @@ func TestOnDestroyFails(t *testing.T) {
 // Otherwise only the destruction would show that agents reject the event.
 func TestPlanWarnsOfSizeOfOnDestroy(t *testing.T) {
 	t.Parallel()
-	for size, warns := range map[int]bool{508: false, 509: true} {
+	for size, warns := range map[int]bool{474: false, 475: true} {
 		_, c := newEventCore(t)
 		c.plans(toCreate, deployWith(`"on_destroy": {"name": "down", "payload": "`+strings.Repeat("x", size)+`"}`))
 		if (c.warnings.Len() > 0) != warns {

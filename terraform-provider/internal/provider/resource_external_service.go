@@ -107,7 +107,7 @@ func (m *externalServiceModel) object(a *session.Agent) *session.Object {
 }
 
 func (m *externalServiceModel) asset() asset {
-	a := asset{kind: "external service"}
+	a := asset{kind: externalKind}
 	if known(m.Node) && known(m.Name) && !m.InstanceID.IsUnknown() {
 		a.name = strings.ToLower(m.Node.ValueString()) + "/" + m.id()
 	}
@@ -130,6 +130,7 @@ func (m *externalServiceModel) endpoint() types.String {
 func (r *externalServiceResource) ModifyPlan(ctx context.Context, req resource.ModifyPlanRequest, resp *resource.ModifyPlanResponse) {
 	r.seeCreation(req)
 	if r.planDestroy(ctx, req, resp, &externalServiceModel{}) {
+		r.refuseWhileAlone(ctx, &resp.Diagnostics)
 		return
 	}
 
@@ -159,6 +160,10 @@ func (r *externalServiceResource) ModifyPlan(ctx context.Context, req resource.M
 		endpoint = types.StringUnknown()
 	}
 	resp.Diagnostics.Append(resp.Plan.SetAttribute(ctx, path.Root("endpoint"), endpoint)...)
+
+	if !resp.Plan.Raw.Equal(req.State.Raw) {
+		r.refuseWhileAlone(ctx, &resp.Diagnostics)
+	}
 }
 
 func (r *externalServiceResource) Create(ctx context.Context, req resource.CreateRequest, resp *resource.CreateResponse) {
@@ -255,10 +260,7 @@ func (r *externalServiceResource) Read(ctx context.Context, req resource.ReadReq
 		return
 	}
 	if found {
-		// An apply that ends during a rename leaves two resources with this service. Record that
-		// case.
-		sharing := state.object(r.agent).Read(ctx)
-		saveSharing(ctx, resp.Private, sharing, &resp.Diagnostics)
+		r.recordSharing(ctx, resp, &state)
 		resp.Diagnostics.Append(resp.State.Set(ctx, &state)...)
 		return
 	}

@@ -200,7 +200,7 @@ func (r *invitationResource) Create(ctx context.Context, req resource.CreateRequ
 		return
 	}
 
-	r.renames.applied(plan.asset())
+	r.applying.Store(true) // with create_before_destroy, the destroy that follows is no rename
 	resp.Diagnostics.Append(resp.State.Set(ctx, &plan)...)
 }
 

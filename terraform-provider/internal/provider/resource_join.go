@@ -2,7 +2,6 @@ package provider
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -211,7 +210,7 @@ func (r *joinResource) ModifyPlan(ctx context.Context, req resource.ModifyPlanRe
 	resp.Diagnostics.Append(resp.Plan.Set(ctx, &plan)...)
 
 	if r.shared != nil && plan.Contacted.IsUnknown() {
-		if err := r.order.planJoin(ctx, state.mayBeAlone()); err != nil {
+		if err := r.order.planJoin(ctx, state.mayBeAlone(), r.applying.Load); err != nil {
 			addError(&resp.Diagnostics, summaryUnordered, err)
 		}
 	}
@@ -267,28 +266,29 @@ func (r *joinResource) apply(
 	}
 
 	if !diags.HasError() && plan.Contacted.IsUnknown() {
-		r.agent.JoinObject().Take(func() bool {
+		r.applying.Store(true)
+		r.agent.JoinObject().Take(func() (joined bool) {
 			ctx, cancel := operation(ctx, objectDuration(plan.Timeouts, operationName, defaultJoinTimeout))
 			defer cancel()
 			err := r.order.applyJoin(before.mayBeAlone(), func() bool {
 				r.join(ctx, &plan, &config, &before, diags)
-				return !diags.HasError()
+				joined = !diags.HasError()
+				return joined
 			})
 			if err != nil {
 				addError(diags, summaryUnordered, err)
 			}
-			return !diags.HasError()
+			return joined
 		})
 	}
 	if diags.HasError() {
-		return
+		return // also after a join: the replacement of a tainted resource could make the agent leave
 	}
 	diags.Append(state.Set(ctx, &plan)...)
 	diags.Append(identity.Set(ctx, joinIdentity{plan.Node})...)
 }
 
-// Read checks whether the agent sees other members. If the agent cannot be reached, Read only
-// warns: a join cannot repair that, and destroying must remain possible.
+// Read checks whether the agent sees other members.
 func (r *joinResource) Read(ctx context.Context, req resource.ReadRequest, resp *resource.ReadResponse) {
 	var state joinModel
 	resp.Diagnostics.Append(req.State.Get(ctx, &state)...)
@@ -311,14 +311,9 @@ func (r *joinResource) Read(ctx context.Context, req resource.ReadRequest, resp 
 		return
 	}
 
-	if err != nil {
-		importing := state.Joined.IsNull()
-		if mayKeepJoinState(ctx, err, importing) {
-			resp.Diagnostics.AddWarning("The members could not be read", explain(err)+" Terraform "+
-				"keeps the last known state.")
-		} else {
-			addError(&resp.Diagnostics, "The members could not be read", err)
-		}
+	importing := state.Joined.IsNull()
+	const summary = "The members could not be read"
+	if markIfStopped(ctx, resp, "joined", summary, err, importing) || readFailed(&resp.Diagnostics, summary, err, importing) {
 		return
 	}
 
@@ -330,19 +325,6 @@ func (r *joinResource) Read(ctx context.Context, req resource.ReadRequest, resp 
 	sharing := r.agent.JoinObject().Read(ctx)
 	saveSharing(ctx, resp.Private, sharing, &resp.Diagnostics)
 	resp.Diagnostics.Append(resp.State.Set(ctx, &state)...)
-}
-
-// mayKeepJoinState reports whether a refresh that has failed with err may go on with the last known
-// state. It may if the agent was merely not reached, and the run was not interrupted.
-func mayKeepJoinState(ctx context.Context, err error, importing bool) bool {
-	if _, wrongNode := errors.AsType[*session.WrongNodeError](err); wrongNode {
-		return false // the address leads to another node, and the node in the state is not known to be gone
-	}
-	if session.Unreachable(err) && importing {
-		return false // an import has no state to keep
-	}
-	failure, ok := errors.AsType[*session.Error](err)
-	return ctx.Err() == nil && ok && !failure.Refused()
 }
 
 // completeImport completes the state after an import, so that Terraform can generate a

@@ -100,13 +100,13 @@ func TestJoinReplaysEvents(t *testing.T) {
 	}
 }
 
-func TestJoinWithAgentDown(t *testing.T) {
+// An address that leads to another cluster would otherwise give "No changes" for ever.
+func TestRefreshOfAJoinInAnotherCluster(t *testing.T) {
 	t.Parallel()
-	agent, c := newJoinCore(t)
+	_, c := newJoinCore(t)
 	c.applies(toCreate, onePeer)
-	agent.Stop()
-	c.plans(noChange, onePeer)
-	c.destroys()
+	c.settings = `"expected_cluster": "prod"`
+	c.planFails(onePeer, "expected_cluster")
 }
 
 func TestJoinWithoutToken(t *testing.T) {

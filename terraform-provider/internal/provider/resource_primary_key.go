@@ -101,11 +101,14 @@ func (r *primaryKeyResource) use(
 		return
 	}
 
+	// Each encrypted cluster has a primary key, and creating this resource is how a rotation replaces it.
+	creation := operationName == "create"
 	expected := expectation{
-		object: "the primary key",
-		create: operationName == "create",
-		values: append([]string{plan.KeyID.ValueString()}, shown...),
-		diags:  diags,
+		object:    "the primary key",
+		create:    creation,
+		overwrite: creation,
+		values:    append([]string{plan.KeyID.ValueString()}, shown...),
+		diags:     diags,
 	}
 	force := known(plan.RequireAll) && !plan.RequireAll.ValueBool()
 	risks, err := r.agent.UseKey(ctx, plan.KeyID.ValueString(), force, expected.check)
@@ -128,7 +131,8 @@ func (r *primaryKeyResource) Read(ctx context.Context, req resource.ReadRequest,
 
 	ring, err := r.agent.Keyring(ctx)
 	importing := state.Consistent.IsNull()
-	if readFailed(&resp.Diagnostics, "The keys could not be read", err, importing) {
+	const summary = "The keys could not be read"
+	if markIfStopped(ctx, resp, "consistent", summary, err, importing) || readFailed(&resp.Diagnostics, summary, err, importing) {
 		return
 	}
 

@@ -38,8 +38,18 @@ type sharer interface {
 	asset() asset
 }
 
+// recordSharing is for a refresh that has found the object. An apply that ends during a rename or a
+// replacement leaves two resources with it.
+func (r *resourceBase) recordSharing(ctx context.Context, resp *resource.ReadResponse, state sharer) {
+	sharing := state.object(r.agent).Read(ctx)
+	if sharing != session.Alone {
+		r.renames.shared(state.asset())
+	}
+	saveSharing(ctx, resp.Private, sharing, &resp.Diagnostics)
+}
+
 // planDestroy reports whether a plan destroys the resource. If so, it reads the state, and lets
-// Delete keep an object that another resource holds, or else warns of a rename.
+// Delete keep an object that another resource holds, or else reports a rename.
 func (r *resourceBase) planDestroy(
 	ctx context.Context, req resource.ModifyPlanRequest, resp *resource.ModifyPlanResponse, state sharer,
 ) bool {
@@ -65,7 +75,7 @@ func (r *resourceBase) planRemoval(ctx context.Context, resp *resource.ModifyPla
 	heldByOther := object != nil && object.PlanDestroy(ctx)
 	if heldByOther {
 		saveSharing(ctx, resp.Private, session.Keep, &resp.Diagnostics)
-	} else {
+	} else if !r.applying.Load() {
 		r.renames.destroyed(state.asset(), &resp.Diagnostics)
 	}
 }

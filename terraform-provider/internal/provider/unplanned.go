@@ -11,18 +11,20 @@ import (
 )
 
 // expectation is the rule that no resource silently changes what its plan did not show. It is for
-// objects without a version or an owner; entries and tags have these, and the argument overwrite.
+// objects without a version or an owner, which entries and tags have.
 type expectation struct {
-	object string // such as `the release of "web"`
-	create bool   // the resource is being created
+	object    string // such as `the release of "web"`
+	create    bool   // the resource is being created
+	overwrite bool   // an unexpected value causes only a warning
+	// remedy follows the error of a creation that finds another value.
+	remedy string
 	// values are the one of the configuration, and those that the plan has shown.
 	values []string
 	diags  *diag.Diagnostics
 }
 
 // check compares found, the values in the cluster just before a change, with the expected values.
-// An unexpected value is an error, and the change must not be made. For a new resource it is only a
-// warning, because creating resources is how a configuration takes over a running cluster.
+// An unexpected value is an error, and the change must not be made.
 func (e expectation) check(found ...string) error {
 	others := slices.DeleteFunc(slices.Clone(found), func(value string) bool {
 		return slices.Contains(e.values, value)
@@ -35,10 +37,12 @@ func (e expectation) check(found ...string) error {
 		warnRestored(e.object, e.diags)
 	case len(others) == 0:
 		// The cluster has no unexpected value.
-	case e.create:
+	case e.overwrite:
 		e.diags.AddWarning("This apply replaces "+e.object, printable("The cluster had "+list+", which the plan did not show. "+
 			"If another configuration manages it, remove the resource from one of them with `terraform state rm`. "+
 			"To see such a difference in the plan, import the resource first."))
+	case e.create:
+		return fmt.Errorf("%s already exists: the cluster has %s; nothing was changed. %s", e.object, list, e.remedy)
 	default:
 		return fmt.Errorf("%s has changed since the plan: the cluster has %s; nothing was changed. Plan again, with a "+
 			"refresh, and check the difference", e.object, list)

@@ -20,17 +20,6 @@ type notSentError struct{ error }
 
 func (e notSentError) Unwrap() error { return e.error }
 
-// unreachableError marks an error that occurred because no address could be reached.
-type unreachableError struct{ error }
-
-func (e unreachableError) Unwrap() error { return e.error }
-
-// Unreachable reports whether a request has failed because no agent answers at any address.
-func Unreachable(err error) bool {
-	var mark unreachableError
-	return errors.As(err, &mark) && !errors.Is(err, context.Canceled)
-}
-
 // finalError marks an error that a retry cannot fix.
 type finalError struct{ error }
 
@@ -121,7 +110,7 @@ func (e *Error) Hint() string {
 	case errors.As(e.Err, &entry) && entry.Want == 0:
 		// The entry existed before the resource was created.
 		return "To manage this entry, import it: `terraform import gossip_entry.NAME '" + entry.Key +
-			"'`. To replace it, set `overwrite = true`. If you have renamed the resource without a `moved` block, apply again."
+			"'`. To replace it, set `overwrite = true`. If you have renamed the resource, add a `moved` block, and apply again."
 	case errors.As(e.Err, &exists):
 		return "To manage this service, import it: `terraform import gossip_external_service.NAME '" + exists.Node + "/" +
 			exists.ID + "'`. To add a second instance, choose another `node` or `instance_id`. If you have renamed the " +

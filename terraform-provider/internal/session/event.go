@@ -1,6 +1,7 @@
 package session
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -23,7 +24,7 @@ var ErrUnsupported = client.ErrUnsupported
 func (a *Agent) Fire(
 	ctx context.Context, event api.EventReceiptsRequest,
 ) (node string, receipts api.EventReceiptsResponse, err error) {
-	node, err = a.fire(ctx, event.Wait, func(ctx context.Context, c *client.Client, _ agentstatus.Status) (err error) {
+	node, err = a.fire(ctx, event, func(ctx context.Context, c *client.Client, _ agentstatus.Status) (err error) {
 		receipts, err = c.EventReceipts(ctx, event)
 		return err
 	})
@@ -38,67 +39,99 @@ var ErrUnconfirmed = errors.New("the event was fired without receipts")
 
 // FireAnyway is like Fire, but also fires the event if the agent cannot collect receipts. With a
 // Serf agent, or without event.Wait, the response has only Down. If the agent is isolated or has not
-// reached its cluster, the error is [ErrUnconfirmed]. It can also be [ErrNoReceipts].
+// reached its cluster, the error is [ErrUnconfirmed], or an [*AloneError] if it also sees no other
+// live member. It can also be [ErrNoReceipts].
 //
 // An isolated agent still fires the event, because it may be the last host that is up.
 func (a *Agent) FireAnyway(
 	ctx context.Context, event api.EventReceiptsRequest,
 ) (node string, receipts api.EventReceiptsResponse, err error) {
-	unconfirmed := false
-	node, err = a.fire(ctx, event.Wait, func(ctx context.Context, c *client.Client, status agentstatus.Status) (err error) {
-		if !status.Gossip || event.Wait == 0 {
-			if receipts.Down, err = failedMembers(ctx, c); err != nil {
-				return notSentError{err}
-			}
-			return c.UserEvent(ctx, event.Name, event.Payload, event.Coalesce)
-		}
-
+	var doubt error // why other members may lack the event, although it was fired
+	node, err = a.fire(ctx, event, func(ctx context.Context, c *client.Client, status agentstatus.Status) (err error) {
 		// An agent that is not synced would hold the event back for the whole wait. A later block of
 		// the plan may be what it waits for.
-		if unconfirmed = !status.Synced; unconfirmed {
-			return c.UserEvent(ctx, event.Name, event.Payload, event.Coalesce)
+		if status.Gossip && status.Synced && event.Wait > 0 {
+			receipts, err = c.EventReceipts(ctx, event)
+			if err == nil {
+				doubt = a.isolatedMeanwhile(ctx, c, receipts)
+			}
+			if errors.Is(err, client.ErrClosed) && ctx.Err() == nil {
+				return ErrNoReceipts
+			}
+			if _, refused := errors.AsType[*client.RemoteError](err); !refused {
+				return err
+			}
+			// The agent refuses only before it sends the event, so it is not fired twice.
 		}
 
-		receipts, err = c.EventReceipts(ctx, event)
-		if errors.Is(err, client.ErrClosed) && ctx.Err() == nil {
-			return ErrNoReceipts
+		view, err := a.readMembers(ctx, c, status)
+		if err != nil {
+			return notSentError{err}
 		}
-		if _, unconfirmed = errors.AsType[*client.RemoteError](err); !unconfirmed {
-			return err
+		receipts.Down = failedMembers(view)
+		if event.Wait > 0 {
+			doubt = doubtWithoutReceipts(status, view)
 		}
-		// The agent refuses only before it sends the event, so it is not fired twice.
 		return c.UserEvent(ctx, event.Name, event.Payload, event.Coalesce)
 	})
-	if err == nil && unconfirmed {
-		err = ErrUnconfirmed
+	return node, receipts, cmp.Or(err, doubt)
+}
+
+// doubtWithoutReceipts returns why other members may lack an event for which the agent collects no
+// receipts, or nil. A Serf agent never collects any, and does not report an isolation.
+func doubtWithoutReceipts(status agentstatus.Status, view membership.View) error {
+	switch {
+	case status.Gossip && view.Alone(), !status.Gossip && view.Isolated():
+		return &AloneError{view}
+	case status.Gossip:
+		return ErrUnconfirmed
 	}
-	return node, receipts, err
+	return nil
+}
+
+// isolatedMeanwhile returns an [*AloneError] if the agent has noticed its isolation only during the
+// wait. In the receipts, that looks like members whose handlers have restarted their agents.
+func (a *Agent) isolatedMeanwhile(ctx context.Context, c *client.Client, receipts api.EventReceiptsResponse) error {
+	died := func(r api.EventReceipt) bool { return r.Status == api.ReceiptDied }
+	if !slices.ContainsFunc(receipts.Receipts, died) {
+		return nil
+	}
+
+	// Without an answer, a handler has restarted this agent, too.
+	if alone, _ := a.isolation(ctx, c); alone != nil {
+		return alone
+	}
+	return nil
 }
 
 // failedMembers returns the sorted names of the members that have failed.
-func failedMembers(ctx context.Context, c *client.Client) (names []string, err error) {
-	members, err := c.Members(ctx)
-	for _, m := range members {
+func failedMembers(view membership.View) (names []string) {
+	for _, m := range view.Members {
 		if m.Status == membership.Failed {
 			names = append(names, m.Name)
 		}
 	}
-	slices.Sort(names)
-	return names, err
+	return names
 }
 
 // fire calls send at most once, and returns the node name of the agent.
 func (a *Agent) fire(
-	ctx context.Context, wait time.Duration, send func(context.Context, *client.Client, agentstatus.Status) error,
+	ctx context.Context, event api.EventReceiptsRequest, send func(context.Context, *client.Client, agentstatus.Status) error,
 ) (node string, err error) {
 	err = a.write(ctx, "fire the event", func(ctx context.Context, c *client.Client) error {
-		ctx, cancel := context.WithTimeout(ctx, a.cfg.Timeout+wait)
-		defer cancel()
-		status, err := agentstatus.Read(ctx, c)
+		status, err := a.readStatus(ctx, c)
 		if err != nil {
 			return notSentError{err}
 		}
 		node = status.Name
+
+		// The agent ends the wait. This limit is for an agent that hangs.
+		longest := event.Wait
+		if event.RenewWait {
+			longest *= time.Duration(status.Members.Total + 1) // each member renews the wait at most once
+		}
+		ctx, cancel := context.WithTimeout(ctx, a.cfg.Timeout+longest)
+		defer cancel()
 		return send(ctx, c, status)
 	})
 	return node, err

@@ -182,7 +182,7 @@ func (o *Object) Release(ctx context.Context, remove func() error) error {
 // rename has failed. The object would be missing until the next apply.
 func unfinishedRename(object string) error {
 	return fmt.Errorf("%s stays, because another resource of this apply could not create it while it existed; "+
-		"apply again to complete the rename", object)
+		"add a `moved` block, and apply again to complete the rename", object)
 }
 
 // HandedOver reports whether another resource of this run releases the object. It waits for that briefly.

@@ -223,17 +223,28 @@ func (a *Agent) Gone(ctx context.Context, node string) (bool, error) {
 	return !ok || member.Status == membership.Left || member.Status == membership.Failed, nil
 }
 
-// retryKey is the context key of [RetryUntilDeadline].
+// retryKey is the context key of [RetryUntilDeadline] and [RetryFor]. Its value is a func() bool that
+// reports whether retries may go on.
 type retryKey struct{}
 
 // RetryUntilDeadline returns a context in which an unreachable agent is retried until the context
 // ends, unless retries are disabled. The host may still be booting.
 func RetryUntilDeadline(ctx context.Context) context.Context {
-	return context.WithValue(ctx, retryKey{}, true)
+	return context.WithValue(ctx, retryKey{}, func() bool { return true })
 }
 
-// MayWait reports whether ctx is from [RetryUntilDeadline].
-func MayWait(ctx context.Context) bool { return ctx.Value(retryKey{}) != nil }
+// RetryFor is RetryUntilDeadline for a request that can take much longer than an unreachable agent
+// should be retried.
+func RetryFor(ctx context.Context, limit time.Duration) context.Context {
+	end := time.Now().Add(limit)
+	return context.WithValue(ctx, retryKey{}, func() bool { return time.Now().Before(end) })
+}
+
+// MayWait reports whether ctx is from [RetryUntilDeadline], or from [RetryFor] and within its limit.
+func MayWait(ctx context.Context) bool {
+	mayWait, ok := ctx.Value(retryKey{}).(func() bool)
+	return ok && mayWait()
+}
 
 // read runs fn with a connection, and retries it after network errors.
 func (a *Agent) read(ctx context.Context, op string, fn func(context.Context, *client.Client) error) error {

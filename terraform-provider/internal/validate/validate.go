@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/netip"
 	"slices"
 	"strconv"
 	"strings"
@@ -174,18 +175,44 @@ func Seed() validator.String {
 	}}
 }
 
+// checkPeer refuses a peer that no agent could ever reach. Agents read it as [NODE/]HOST[:PORT], so they
+// take 10.0.0.2/24 for the host "24" with the node name "10.0.0.2".
 func checkPeer(s string) error {
-	if s == "" || strings.ContainsAny(s, " \t\n") || strings.Contains(s, "://") {
-		return fmt.Errorf("%q is not an address; write host or host:port, such as 10.0.0.2:7946", s)
+	if prefix, err := netip.ParsePrefix(s); err == nil {
+		return fmt.Errorf("%q has the length of a network prefix; write only the address, %s", s, prefix.Addr())
 	}
-	_, port, err := net.SplitHostPort(s)
-	if err != nil {
-		return nil //nolint:nilerr // there is no port, so the agent assumes its default
+	notAnAddress := fmt.Errorf("%q is not an address; write host or host:port, such as 10.0.0.2:7946", s)
+	if strings.ContainsAny(s, " \t\n") || strings.Contains(s, "://") {
+		return notAnAddress
 	}
-	if n, err := strconv.ParseUint(port, 10, 16); err != nil || n == 0 {
-		return fmt.Errorf("%q: port %q is not a number from 1 to 65535", s, port)
+	if strings.HasPrefix(s, "srv=") || strings.HasPrefix(s, "exec=") {
+		return nil // the agent looks up a list of addresses
+	}
+
+	host := s
+	if _, address, named := strings.Cut(s, "/"); named {
+		host = address
+	}
+	if name, port, err := net.SplitHostPort(host); err == nil {
+		if n, err := strconv.ParseUint(port, 10, 16); err != nil || n == 0 {
+			return fmt.Errorf("%q: port %q is not a number from 1 to 65535", s, port)
+		}
+		host = name
+	}
+
+	if !isHost(host) {
+		return notAnAddress
 	}
 	return nil
+}
+
+// isHost reports whether a text is an IP address, or can be a host name.
+func isHost(s string) bool {
+	if _, err := netip.ParseAddr(strings.Trim(s, "[]")); err == nil {
+		return true
+	}
+	onlyNumbers := strings.Trim(s, "0123456789.") == ""
+	return !onlyNumbers && !strings.ContainsAny(s, "/:,[]")
 }
 
 // TagKey requires the key of a tag, which must not be empty or contain equals signs or control

@@ -19,15 +19,3 @@ resource "gossip_entry" "limits" {
   value = jsonencode({ requests = 100 })
   wait  = { timeout = "1m" }
 }
-
-# A value that is not stored in the state. Each member can still read it.
-variable "password" {
-  type      = string
-  ephemeral = true
-}
-
-resource "gossip_entry" "password" {
-  key              = "app/password"
-  value_wo         = var.password
-  value_wo_version = 1 # change this together with the password
-}
