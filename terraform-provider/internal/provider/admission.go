@@ -31,8 +31,14 @@ func (sh *shared) admit(ctx context.Context, required session.Requirement) error
 	return sh.order.mayWrite(lone)
 }
 
-// admitWithin is admit for a change whose steps have their own timeouts.
+// admitWithin is admit for a change whose steps have their own timeouts. An event first waits for the
+// joins that are in progress.
 func (sh *shared) admitWithin(ctx context.Context, timeout time.Duration, required session.Requirement) error {
+	if required == session.RequireMembers {
+		sh.applying.Store(true)
+		sh.order.awaitJoins(ctx)
+	}
+
 	ctx, cancel := operation(ctx, timeout)
 	defer cancel()
 	return sh.admit(ctx, required)

@@ -153,6 +153,13 @@ resource "gossip_event" "this" {
 	configure("provider \"gossip\" { alias = \"b\" }\n" + module("a", first) + module("b", second+"\nproviders = { gossip = gossip.b }"))
 	r.expect("plan", "6 to add")
 
+	// One machine is created late, and then answers late.
+	a.AfterCalls(api.CommandJoin, 2, func() {
+		time.Sleep(3 * time.Second)
+		if events := a.Requests().Events; len(events) > 0 {
+			t.Errorf("these events have not waited for the last join: %v", events)
+		}
+	})
 	configure(module("each", "for_each = { \"10.0.0.2\" = 0, \"10.0.0.3\" = 4 }\npeer = each.key\nboot = each.value"))
 	r.expect(applyNow, "6 added")
 	wantRequests(2, 2)

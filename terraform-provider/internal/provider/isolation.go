@@ -34,7 +34,7 @@ func (sh *shared) refuseWhileAlone(ctx context.Context, diags *diag.Diagnostics)
 	check.once.Do(func() {
 		check.alone = sh.agent.Isolation(ctx)
 		if check.alone != nil && !sh.order.hasJoin() {
-			sh.order.pause(ctx) // Terraform may plan a join beside this resource
+			sh.order.pause(ctx, sh.applying.Load) // Terraform may plan a join beside this resource
 		}
 	})
 	if check.alone == nil || sh.order.hasJoin() || sh.applying.Load() {

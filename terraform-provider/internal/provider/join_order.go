@@ -66,6 +66,8 @@ type joinOrder struct {
 	pending    bool                // a join is planned, or has failed
 	planned    int                 // joins whose plans have begun
 	inGrace    int                 // of these, the ones whose first grace has not ended
+	joined     bool                // a join has succeeded
+	fired      bool                // an event has stopped waiting for joins
 	wroteAlone bool                // a block has changed the store of an agent without a cluster
 }
 
@@ -139,15 +141,15 @@ func (o *joinOrder) planJoin(ctx context.Context, first bool, applying func() bo
 
 	// Joins that begin together would also end together, before a block that waits for only one of them
 	// is planned. So the last one stays open for the blocks of the others.
-	if lastOfSeveral := o.awaitGrace(ctx); lastOfSeveral {
-		o.pause(ctx)
+	if lastOfSeveral := o.awaitGrace(ctx, applying); lastOfSeveral {
+		o.pause(ctx, applying)
 	}
 	early := o.earlyBlocks(first)
 	if early == "" {
 		return nil
 	}
 
-	o.pause(ctx) // in an apply, the block that was just planned starts now
+	o.pause(ctx, applying) // in an apply, the block that was just planned starts now
 	if applying() {
 		return nil
 	}
@@ -156,13 +158,13 @@ func (o *joinOrder) planJoin(ctx context.Context, first bool, applying func() bo
 }
 
 // awaitGrace waits for the grace of a join, and reports whether it is the last of several to end it.
-func (o *joinOrder) awaitGrace(ctx context.Context) (lastOfSeveral bool) {
+func (o *joinOrder) awaitGrace(ctx context.Context, applying func() bool) (lastOfSeveral bool) {
 	o.mu.Lock()
 	o.planned++
 	o.inGrace++
 	o.mu.Unlock()
 
-	o.pause(ctx)
+	o.pause(ctx, applying)
 
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -170,11 +172,39 @@ func (o *joinOrder) awaitGrace(ctx context.Context) (lastOfSeveral bool) {
 	return o.planned > 1 && o.inGrace == 0
 }
 
-// pause gives Terraform the time to start the blocks that are ready.
-func (o *joinOrder) pause(ctx context.Context) {
-	select {
-	case <-ctx.Done():
-	case <-time.After(o.grace):
+// pause gives Terraform the time to start the blocks that are ready. It ends early if skip is true.
+func (o *joinOrder) pause(ctx context.Context, skip func() bool) {
+	ctx, cancel := context.WithTimeout(ctx, o.grace)
+	defer cancel()
+	waitUntil(ctx, skip)
+}
+
+// awaitJoins precedes an event, and returns when no join is in progress; each has its own timeout. With
+// several instances of a module, the plan of OpenTofu lets the event wait for all their joins. But its
+// apply starts the event together with the last of these joins.
+func (o *joinOrder) awaitJoins(ctx context.Context) {
+	o.mu.Lock()
+	afterAJoin := o.joined
+	o.mu.Unlock()
+	if afterAJoin {
+		o.pause(ctx, func() bool { return false })
+	}
+
+	waitUntil(ctx, func() bool {
+		o.mu.Lock()
+		defer o.mu.Unlock()
+		if o.active == 0 && !o.pending {
+			o.fired = true
+		}
+		return o.active == 0
+	})
+}
+
+// waitUntil returns when done is true, or ctx ends.
+func waitUntil(ctx context.Context, done func() bool) {
+	const interval = 5 * time.Millisecond
+	for !done() && ctx.Err() == nil {
+		time.Sleep(interval)
 	}
 }
 
@@ -184,6 +214,7 @@ func (o *joinOrder) pause(ctx context.Context) {
 // write over the value that the cluster has, and no later apply could restore that value.
 func (o *joinOrder) applyJoin(first bool, join func() (ok bool)) error {
 	o.begin()
+	o.forgetWaitingEvents()
 	early := o.earlyBlocks(first)
 	if early != "" && o.hasWrittenAlone() {
 		o.end(false)
@@ -193,10 +224,19 @@ func (o *joinOrder) applyJoin(first bool, join func() (ok bool)) error {
 
 	o.end(join())
 	if early != "" {
-		return fmt.Errorf("the join has run, but blocks of these kinds did not wait for it, and have missed its members: %s. %s",
+		return fmt.Errorf("the join has run, but blocks of these kinds did not wait for it, and may have missed its members: %s. %s",
 			early, adviceForEarlyBlocks)
 	}
 	return nil
+}
+
+// forgetWaitingEvents leaves out events that were planned, but not fired. They wait for a running join.
+func (o *joinOrder) forgetWaitingEvents() {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if !o.fired {
+		delete(o.seen, "gossip_event")
+	}
 }
 
 func (o *joinOrder) hasWrittenAlone() bool {
@@ -216,6 +256,7 @@ func (o *joinOrder) end(joined bool) {
 	defer o.mu.Unlock()
 	o.active--
 	o.pending = !joined
+	o.joined = o.joined || joined
 }
 
 // earlyBlocks lists the kinds of blocks that were seen, although they need this join. It returns "" if

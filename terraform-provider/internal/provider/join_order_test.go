@@ -113,7 +113,7 @@ func TestBlocksDoNotStartBesideAJoin(t *testing.T) {
 			_, join := run.plan("gossip_join", peers, object{})
 			_, apply := run.plan(kind, arguments, object{})
 			wantOrderError(t, kind, apply(), true)
-			wantOrderError(t, "the join", join(), true)
+			wantOrderError(t, "the join", join(), kind != "gossip_event") // no event was fired
 
 			// That is the order with depends_on.
 			run = newRun(t, a.RPCAddr())
@@ -137,10 +137,10 @@ func TestEventBetweenTwoJoins(t *testing.T) {
 
 	_, event := run.plan("gossip_event", `"name": "deploy"`, object{})
 	_, second := run.plan("gossip_join", peers, object{})
-	for _, errs := range []string{event(), second()} {
-		wantError(t, errs, "every gossip_join")
-		wantError(t, errs, "its own provider block")
-	}
+	errs := event()
+	wantError(t, errs, "every gossip_join")
+	wantError(t, errs, "its own provider block")
+	wantOrderError(t, "the second join", second(), false)
 }
 
 // The machines of the second join exist by now, and nothing else would join them.
@@ -157,6 +157,30 @@ func TestApplyJoinsAfterAnEarlyEvent(t *testing.T) {
 	}
 	wantError(t, join(), "`-replace`")
 	wantJoins(t, a, 1)
+}
+
+// In an apply, OpenTofu starts the event of one instance of a module while another instance still joins.
+func TestEventWaitsForARunningJoin(t *testing.T) {
+	t.Parallel()
+	a := newFakeAgent(t, "n1", "")
+	run := newRun(t, a.Addr())
+	_, join := run.plan("gossip_join", onePeer, object{})
+	planned := make(chan func() string, 1)
+	a.AfterCalls(api.CommandJoin, 1, func() {
+		_, event := run.plan("gossip_event", `"name": "deploy"`, object{})
+		planned <- event
+		time.Sleep(100 * time.Millisecond) // a slow peer
+		if len(a.Requests().Events) > 0 {
+			t.Error("the event has not waited")
+		}
+	})
+
+	joined := make(chan string)
+	go func() { joined <- join() }()
+	event := <-planned
+	wantOrderError(t, "the event", event(), false)
+	wantOrderError(t, "the join", <-joined, false)
+	wantEvents(t, a, "deploy:")
 }
 
 // The join would spread the value of the lone agent over that of the cluster.
