@@ -59,7 +59,9 @@ func (r *Registry) takeUnsaved() (p pendingChanges, fitsJournal bool) {
 
 	hasChanges := len(u.services)+len(u.results) > 0
 	full := r.files.journal.size > maxJournal+journalPerService*(len(r.configured)+len(r.registered))
-	if u.all || full || !r.files.journal.open || (hasChanges && !r.large()) {
+	hasRoom := r.files.journal.open && !full
+	savesWhole := u.all || (hasChanges && !r.large())
+	if savesWhole || !hasRoom {
 		return p, false
 	}
 

@@ -98,7 +98,9 @@ func (in Installer) adoptBuilds(ctx context.Context, s *state, now compose.Conta
 	for _, c := range now {
 		name := c.Config.Image
 		recorded, ok := builds[name]
-		if ok && c.Image != recorded.ID && c.Created.After(s.Last.Expected.Ended) && c.Runs() && !crashed(c) {
+		otherBuild := ok && c.Image != recorded.ID
+		startedByUser := c.Created.After(s.Last.Expected.Ended)
+		if otherBuild && startedByUser && c.Runs() && !crashed(c) {
 			found, _ := in.image(ctx, c.Image) // after an error, the build has no digest
 			found.ID = c.Image
 			builds[name] = buildOf(name, found, recorded.Digest != "")
