@@ -117,8 +117,8 @@ func (b *build) buildProbe(t *testing.T, dir, path string) string {
 	moduleDir, _, _ := strings.Cut(path, "/")
 	internalDir := filepath.Join(b.src, moduleDir, "internal")
 	overlay := map[string]string{
-		filepath.Join(internalDir, "probe", "probe.go"): own("testdata", "probe", "probe.go"),
-		filepath.Join(source, "probe_settings.go"):      own("testdata", "probe", program+".go"),
+		filepath.Join(internalDir, "compat", "probe", "probe.go"): own("testdata", "probe", "probe.go"),
+		filepath.Join(source, "probe_settings.go"):                own("testdata", "probe", program+".go"),
 	}
 
 	// Package main and internal/cli create flags, or end the program.
@@ -128,7 +128,7 @@ func (b *build) buildProbe(t *testing.T, dir, path string) string {
 	must(t, err)
 
 	modulePath := matches(`(?m)^module (\S+)`, read(t, filepath.Join(b.src, moduleDir, "go.mod")))[0]
-	importProbe := fmt.Sprintf("\nimport %q\nimport ", modulePath+"/internal/probe")
+	importProbe := fmt.Sprintf("\nimport %q\nimport ", modulePath+"/internal/compat/probe")
 	hooks := strings.NewReplacer(
 		"flag.NewFlagSet(", "probe.Flags(flag.NewFlagSet)(",
 		"os.Exit(", "probe.Exit(os.Exit, probeSettings)(",
