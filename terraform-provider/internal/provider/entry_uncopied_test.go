@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/hashicorp/terraform-plugin-framework/diag"
+
 	"github.com/gossip/gossip/agent"
 	"github.com/gossip/gossip/agent/agenttest"
 	"github.com/gossip/gossip/agent/api"
@@ -46,5 +48,26 @@ func TestUnconfirmedEntryFailsAndIsRepeated(t *testing.T) {
 			c.applies(tc.retry, tc.config)
 			succeeds(t, checkEntry(t, agenttest.Dial(t, agents[1]), "k", strings.Repeat("x", 200_000)))
 		})
+	}
+}
+
+func TestEntryOnNoDiskFailsAlsoWithWait(t *testing.T) {
+	t.Parallel()
+	for name, tc := range map[string]struct {
+		written             api.KVWriteResponse
+		waits, fails, warns bool
+	}{
+		"saved and copied":         {},
+		"only on another host":     {written: api.KVWriteResponse{Unsaved: "full"}, waits: true, warns: true},
+		"only on this host":        {written: api.KVWriteResponse{Uncopied: "alone"}, fails: true},
+		"the wait decides":         {written: api.KVWriteResponse{Uncopied: "slow"}, waits: true},
+		"only in memory":           {written: api.KVWriteResponse{Uncopied: "alone", Unsaved: "full"}, fails: true},
+		"only in memory with wait": {written: api.KVWriteResponse{Uncopied: "alone", Unsaved: "full"}, waits: true, fails: true},
+	} {
+		c := entryChange{diags: &diag.Diagnostics{}, waitsForAll: tc.waits}
+		c.noteCopies(tc.written)
+		if (c.uncopied != nil) != tc.fails || (c.diags.WarningsCount() > 0) != tc.warns {
+			t.Errorf("%s: got the error %v and %v", name, c.uncopied, *c.diags)
+		}
 	}
 }

@@ -313,14 +313,21 @@ func (c *entryChange) put(ctx context.Context) uint64 {
 		return 0
 	}
 
-	if written.Uncopied != "" && !c.waitsForAll {
+	c.noteCopies(written)
+	warnWritten(c.write.Key, written, c.diags)
+	return written.Entries[0].Version
+}
+
+// noteCopies records whether a write may be lost. A wait for all members shows by itself whether they get
+// the entry. But on a single host it succeeds at once, so it cannot excuse an entry that is on no disk.
+func (c *entryChange) noteCopies(written api.KVWriteResponse) {
+	leftToWait := c.waitsForAll && written.Unsaved == ""
+	if written.Uncopied != "" && !leftToWait {
 		c.uncopied = written.Err()
 	} else if written.Unsaved != "" {
 		c.diags.AddWarning("The entry was not saved on the disk of the agent", "The other members got the entry, but "+
 			"the agent has it only in memory: "+written.Unsaved)
 	}
-	warnWritten(c.write.Key, written, c.diags)
-	return written.Entries[0].Version
 }
 
 // write returns a change of the entry without its value. The entry must have the version of the
