@@ -56,6 +56,9 @@ func (p *PortTest) Closed(ctx context.Context, host string, ports ...uint16) boo
 	if err != nil {
 		return false // a refusal alone would also hit each UDP service
 	}
+	if bound {
+		p.accepted = false // the tables will show when this server stops
+	}
 	if bound || p.accepted {
 		return false
 	}
@@ -64,7 +67,9 @@ func (p *PortTest) Closed(ctx context.Context, host string, ports ...uint16) boo
 		conn, err := dial(ctx, "tcp", net.JoinHostPort(host, strconv.Itoa(int(port))), 0, nil)
 		if err == nil {
 			_ = conn.Close()
-			p.accepted = true
+			// A server may have started since the tables were read.
+			started, _ := sockets.Bound(ctx, host, port) // after an error, the port counts as forwarded
+			p.accepted = !started
 		}
 		if !errors.Is(err, errno.ConnRefused) {
 			return false

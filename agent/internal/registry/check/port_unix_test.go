@@ -128,3 +128,18 @@ func waiting(t *testing.T, l net.Listener) int {
 		}
 	}
 }
+
+// A server can start between the look at the tables and the connection. Its port is not forwarded.
+func TestOwnSocketIsNoForwardedPort(t *testing.T) {
+	t.Parallel()
+	l := listen(t)
+	port := l.Addr().(*net.TCPAddr).AddrPort().Port()
+	p := PortTest{accepted: true}
+	if p.Closed(t.Context(), "127.0.0.1", port) {
+		t.Error("the port of a listener is closed")
+	}
+	l.Close()
+	if !p.Closed(t.Context(), "127.0.0.1", port) {
+		t.Error("the port stays open after its server has stopped")
+	}
+}
