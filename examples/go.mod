@@ -10,7 +10,7 @@ require (
 	github.com/hashicorp/go-plugin v1.8.0
 	github.com/hashicorp/hcl/v2 v2.25.0
 	github.com/hashicorp/terraform-plugin-go v0.31.0
-	github.com/gossip/gossip/agent v0.0.0-20270110083638-e9f0721441fa
+	github.com/gossip/gossip/agent v0.0.0-20270110114615-ffc3a13ba950
 	golang.org/x/exp v0.0.0-20261211212107-2c960c75c82f
 	golang.org/x/sys v0.51.0
 	golang.org/x/tools v0.54.0

@@ -7,8 +7,8 @@ require (
 	github.com/hashicorp/hcl/v2 v2.25.0
 	github.com/prometheus/client_golang v1.25.0
 	github.com/rogpeppe/go-internal v1.16.0
-	github.com/gossip/gossip/agent v0.0.0-20270110083638-e9f0721441fa
-	github.com/gossip/gossip/dnsserver v0.0.0-20270109063948-5185a9a27acf
+	github.com/gossip/gossip/agent v0.0.0-20270110114615-ffc3a13ba950
+	github.com/gossip/gossip/dnsserver v0.0.0-20270110113941-114f777a024c
 	github.com/zclconf/go-cty v1.20.1
 	go.yaml.in/yaml/v3 v3.0.6
 	golang.org/x/sys v0.51.0

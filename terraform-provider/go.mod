@@ -10,7 +10,7 @@ require (
 	github.com/hashicorp/terraform-plugin-go v0.31.0
 	github.com/hashicorp/terraform-plugin-log v0.11.0
 	github.com/hashicorp/terraform-plugin-testing v1.16.0
-	github.com/gossip/gossip/agent v0.0.0-20270110083638-e9f0721441fa
+	github.com/gossip/gossip/agent v0.0.0-20270110114615-ffc3a13ba950
 	golang.org/x/crypto v0.62.0
 )
 
@@ -62,7 +62,7 @@ require (
 	github.com/oklog/run v1.2.0 // indirect
 	github.com/rogpeppe/go-internal v1.16.0 // indirect
 	github.com/sean-/seed v0.0.0-20170313163322-e2103e2c3529 // indirect
-	github.com/gossip/gossip/dnsserver v0.0.0-20270109063948-5185a9a27acf // indirect
+	github.com/gossip/gossip/dnsserver v0.0.0-20270110113941-114f777a024c // indirect
 	github.com/vmihailenco/msgpack v4.0.4+incompatible // indirect
 	github.com/vmihailenco/msgpack/v5 v5.4.1 // indirect
 	github.com/vmihailenco/tagparser/v2 v2.0.0 // indirect
