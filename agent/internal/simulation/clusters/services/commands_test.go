@@ -288,7 +288,7 @@ func TestLossOfACriticalInstance(t *testing.T) {
 	t.Parallel()
 	together := func(d *databases, duration time.Duration) {
 		d.set(healthyDB, 1, 2)
-		time.Sleep(duration)
+		d.serves("1 2", duration)
 	}
 	for name, tt := range map[string]struct {
 		before func(*databases)
@@ -311,7 +311,7 @@ func TestLossOfACriticalInstance(t *testing.T) {
 		"a former equal": {func(d *databases) {
 			together(d, time.Minute)
 			d.set(standbyDB, 1)
-			together(d, 0)
+			together(d, checkBound) // host 2 must pass once more, or host 1 has replaced it
 		}, ""},
 		"an equal that the agent has forgotten": {func(d *databases) {
 			together(d, time.Minute)
