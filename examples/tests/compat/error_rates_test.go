@@ -104,7 +104,9 @@ func TestMixedDeployDuringAnOutage(t *testing.T) {
 func TestTerraformDeployDuringAnOutage(t *testing.T) {
 	t.Parallel()
 	h := beginOutage(t, tree, time.Hour)
-	r := tree.terraform(t, h.workspace("shop.tf"), "apply", "-auto-approve", "-var=release=v2")
+	dir := h.workspace("shop.tf")
+	write(t, dir, "override.tf", `resource "gossip_deploy" "shop" { overwrite = true }`) // the state lacks v1
+	r := tree.terraform(t, dir, "apply", "-auto-approve", "-var=release=v2")
 	if text := strings.Join(strings.Fields(r.stderr), " "); r.code != 1 || !strings.Contains(text, "but requests still fail") {
 		t.Errorf("want a failed apply, got %v", r)
 	}
